@@ -45,6 +45,9 @@ pub(crate) enum CallError {
     /// The controller may have carried out the call.
     #[error("{0}")]
     Unknown(String),
+    /// The controller has failed in the call. The connection can be used further.
+    #[error("it has answered call {operation} with the fault {status:#x}")]
+    Fault { operation: u16, status: u32 },
 }
 
 impl From<String> for CallError {
@@ -126,7 +129,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         Ok(connection)
     }
 
-    /// Makes a call, and returns its results. After an error the connection is of no use.
+    /// Makes a call, and returns its results. After any error but a fault, the connection is of no use.
     pub(crate) async fn call(&mut self, operation: u16, Writer(arguments): Writer) -> Result<Vec<u8>, CallError> {
         self.call = self.call.wrapping_add(1);
         let (mut left, mut request) = (arguments.len(), Vec::new());
@@ -142,8 +145,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             let (mut pdu, token) = self.receive().await?;
             if pdu[2] == FAULT {
                 let status = pdu.get(CALL_HEADER_BYTES..).and_then(|body| Reader::new(body).u32()).ok_or_else(damaged)?;
-                let why = format!("it has answered call {operation} with the fault {status:#x}");
-                return Err(if SEAL_REFUSED.contains(&status) { CallError::NotRun(why) } else { CallError::Unknown(why) });
+                let fault = CallError::Fault { operation, status };
+                return Err(if SEAL_REFUSED.contains(&status) { CallError::NotRun(fault.to_string()) } else { fault });
             }
             results.extend_from_slice(self.results_in(&mut pdu, &token).ok_or_else(damaged)?);
             if results.len() > RESULT_BYTES_MAX {

@@ -6,10 +6,11 @@ mod user;
 mod zone;
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use identity::domain::controller::{Controller, Entry};
+use identity::domain::controller::{Controller, Entry, KERBEROS_PORT};
 use identity::domain::{Account, NewPassword, now};
 use terms::text;
 
@@ -17,12 +18,16 @@ pub use self::attributes::complete_as_computer;
 use self::attributes::{ATTRIBUTES, Changes, has_service, is_member, services_of};
 pub use self::owner::ForeignOwner;
 pub use self::zone::Registration;
-use crate::locate::{Located, Locator, Wanted, is_host_name};
+use crate::locate::{Located, Locator, Wanted, connect, is_host_name};
 
 /// How far Kerberos lets two clocks differ, in seconds.
 const SKEW_MAX: u64 = 300;
 const SEARCH_WITHIN: Duration = Duration::from_secs(15);
+const CONNECT_WITHIN: Duration = Duration::from_secs(2);
+/// The controllers that a join tries, of those that answer a ping.
+const TRIED_MAX: usize = 4;
 /// Result codes of LDAP (RFC 4511, 4.1.9).
+const REFERRAL: u8 = 10;
 const NO_SUCH_OBJECT: u8 = 32;
 const INSUFFICIENT_ACCESS: u8 = 50;
 /// The GUID by which a domain names its container for new computers (MS-ADTS 6.1.1.4).
@@ -81,20 +86,39 @@ fn line(name: &str, value: impl AsRef<[u8]>) -> String {
     format!("{name}:: {}\n", BASE64_STANDARD.encode(value))
 }
 
+/// Fails unless a controller's port of Kerberos is open, and its clock agrees with this machine's.
+async fn check_kerberos(located: &Located, controller: &Controller) -> Result<(), String> {
+    let connected = tokio::time::timeout(CONNECT_WITHIN, connect(SocketAddr::new(located.address, KERBEROS_PORT))).await;
+    connected.map_err(|_| format!("no answer on port {KERBEROS_PORT} within {CONNECT_WITHIN:?}"))??;
+    match controller.time().await?.abs_diff(now()) {
+        ..SKEW_MAX => Ok(()),
+        skew => Err(format!(
+            "its clock and this machine's differ by {skew} s, and Kerberos allows {SKEW_MAX}: synchronise them with NTP"
+        )),
+    }
+}
+
 impl Administrator {
     /// Finds a controller that takes changes, and checks the clock. It needs no password, so an operator learns of such a fault first.
     pub async fn find(wanted: &Wanted, user: &str) -> Result<Administrator, String> {
-        let realm = wanted.realm.clone();
-        let located = Locator::default().find(&Wanted { writable: true, ..wanted.clone() }).await;
-        let located = located.map_err(|why| format!("no writable controller of {realm} can be used: {why}"))?;
-        let (controller, host) = (located.controller(&realm)?, &located.ping.host);
-        let skew = controller.time().await.map_err(|why| format!("{host}: {why}"))?.abs_diff(now());
-        if skew >= SKEW_MAX {
-            return Err(format!(
-                "the clocks of this machine and of {host} differ by {skew} s, and Kerberos allows {SKEW_MAX}: synchronise them with NTP"
-            ));
+        let (locator, realm, mut problems) = (Locator::default(), wanted.realm.clone(), Vec::new());
+        let mut wanted = Wanted { writable: true, ..wanted.clone() };
+        while problems.len() < TRIED_MAX
+            && let Ok(located) = locator.find(&wanted).await.map_err(|why| problems.push(why.to_string()))
+        {
+            let controller = located.controller(&realm)?;
+            let Err(why) = check_kerberos(&located, &controller).await else {
+                return Ok(Administrator {
+                    user: user::User::read(user, &realm, &located.ping.domain),
+                    controller,
+                    located,
+                    realm,
+                });
+            };
+            problems.push(format!("{}: {why}", located.ping.host));
+            wanted.except.push(located.ping.host);
         }
-        Ok(Administrator { user: user::User::read(user, &realm, &located.ping.domain), controller, located, realm })
+        Err(format!("no writable controller of {realm} can be used: {}", problems.join("; ")))
     }
 
     pub fn principal(&self) -> &str {
@@ -195,8 +219,8 @@ impl Administrator {
     /// [`Administrator::complete`].
     pub async fn carry_out(&self, plan: &JoinPlan) -> Result<(), NotMade> {
         let verb = if plan.exists { "change" } else { "make" };
-        match self.change(verb, &plan.place, &plan.changes.whole).await {
-            Err(NotMade::Refused(_)) => self.change(verb, &plan.place, &plan.changes.least).await,
+        match self.change(verb, &plan.place, &plan.changes.full).await {
+            Err(NotMade::Refused(_)) => self.change(verb, &plan.place, &plan.changes.minimal).await,
             made => made,
         }
     }

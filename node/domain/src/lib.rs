@@ -25,5 +25,5 @@ pub use identity::domain::controller::Controller;
 pub use ids::ids_in_directory;
 pub use join::{Administrator, ForeignOwner, JoinPlan, NotMade, Registration, complete_as_computer, computer_name, realm};
 pub use locate::{Locator, Wanted, is_host_name};
-pub use netlogon::{Failure, Netlogon};
-pub use turns::{Turns, foreign_domain};
+pub use netlogon::{Failure, Netlogon, may_lag};
+pub use turns::Turns;

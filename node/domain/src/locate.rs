@@ -226,7 +226,7 @@ impl Search<'_> {
         if !first.is_empty() && self.wanted.allows(first) && !all.iter().any(|server| is_same_host(&server.host, first)) {
             all.push(Server { priority: 0, host: first.clone() });
         }
-        self.learn_spares(near.iter().chain(&all).take(SPARES_MAX).cloned().collect());
+        self.prefetch_addresses(near.iter().chain(&all).take(SPARES_MAX).cloned().collect());
         let found = match self.race(near).await {
             Some(found) => Some(found),
             None => self.race(all).await,
@@ -259,7 +259,7 @@ impl Search<'_> {
         self.dns.servers(&name).await.unwrap_or_default()
     }
 
-    fn learn_spares(&self, spares: Vec<Server>) {
+    fn prefetch_addresses(&self, spares: Vec<Server>) {
         let dns = Arc::clone(&self.dns);
         tokio::spawn(async move { join_all(spares.iter().map(|server| dns.addresses(&server.host))).await });
     }

@@ -13,7 +13,7 @@ pub(crate) const TOKEN_BYTES: usize = 56;
 /// The start of a token: HMAC-SHA256, AES-128, padding and no flags.
 const ALGORITHMS: [u8; 8] = [0x13, 0, 0x1a, 0, 0xff, 0xff, 0, 0];
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SessionKey(pub(crate) [u8; 16]);
 
 impl fmt::Debug for SessionKey {

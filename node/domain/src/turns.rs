@@ -13,38 +13,45 @@ use parking_lot::Mutex;
 use rpc::proto::v1 as pb;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+const SPELLINGS_MAX: usize = 1000;
+
 /// The domain that a logon names, in capitals. None for the cluster's own.
-type Foreign = Option<String>;
+type ForeignDomain = Option<String>;
 
 /// The logons that share some places.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Queue {
-    ClientAndDomain(Option<IpAddr>, Foreign),
+enum QueueKey {
+    ClientAndDomain(Option<IpAddr>, ForeignDomain),
     /// A client's logons to all other domains. A client can make up any number of those.
-    ClientAbroad(Option<IpAddr>),
-    Domain(Foreign),
+    ClientToForeign(Option<IpAddr>),
+    Domain(ForeignDomain),
     /// All logons to other domains.
-    Abroad,
+    AllForeign,
 }
 
-impl Queue {
+impl QueueKey {
     /// With 8 places and a controller 30 ms away, one client makes up to 260 logons a second.
     fn places(&self) -> usize {
         match self {
-            Queue::ClientAndDomain(..) => 8,
-            Queue::Domain(_) => 16,
-            Queue::ClientAbroad(_) => 24,
-            Queue::Abroad => 72,
+            QueueKey::ClientAndDomain(..) => 8,
+            QueueKey::Domain(_) => 16,
+            QueueKey::ClientToForeign(_) => 24,
+            QueueKey::AllForeign => 72,
         }
     }
 }
 
-/// The queues that have a logon.
 #[derive(Debug, Default)]
-pub struct Turns(Mutex<BTreeMap<Queue, Line>>);
+pub struct Turns {
+    /// The queues that have a logon.
+    queues: Mutex<BTreeMap<QueueKey, Queue>>,
+    /// The short name of the domain that each spelling has last led to. The suffix of a logon name
+    /// can belong to any domain.
+    spellings: Mutex<BTreeMap<String, String>>,
+}
 
 #[derive(Debug)]
-struct Line {
+struct Queue {
     places: Arc<Semaphore>,
     /// The logons that have a place, or wait for one.
     logons: usize,
@@ -54,54 +61,68 @@ struct Line {
 #[derive(Debug)]
 pub struct Turn {
     turns: Arc<Turns>,
-    entered: Vec<Queue>,
+    entered: Vec<QueueKey>,
     places: Vec<OwnedSemaphorePermit>,
 }
 
-/// The domain that a controller will ask about a logon, unless that is the account's own.
-pub fn foreign_domain(account: &Account, logon: &pb::NetworkLogon) -> Option<String> {
-    let own = ["", &account.domain, &account.realm].map(str::to_uppercase);
-    let suffix = logon.user.rsplit_once('@').map_or("", |(_, suffix)| suffix);
-    [&logon.domain, suffix].map(str::to_uppercase).into_iter().find(|domain| !own.contains(domain))
+/// The domain as the client has written it, in capitals.
+fn spelling(logon: &pb::NetworkLogon) -> String {
+    let suffix = logon.user.rsplit_once('@').map(|(_, suffix)| suffix);
+    suffix.filter(|_| logon.domain.is_empty()).unwrap_or(&logon.domain).to_uppercase()
 }
 
 impl Turns {
+    /// The domain that a controller will ask about a logon, unless that is the account's own.
+    pub fn foreign_domain(&self, account: &Account, logon: &pb::NetworkLogon) -> ForeignDomain {
+        let is_foreign = |domain: &String| !["", &account.domain, &account.realm].map(str::to_uppercase).contains(domain);
+        let spelling = Some(spelling(logon)).filter(is_foreign)?;
+        Some(self.spellings.lock().get(&spelling).cloned().unwrap_or(spelling)).filter(is_foreign)
+    }
+
+    /// Learns from a successful logon which domain its spelling means.
+    pub fn learn(&self, logon: &pb::NetworkLogon, verdict: &pb::LogonVerdict) {
+        let mut spellings = self.spellings.lock();
+        if verdict.status == 0 && spellings.len() < SPELLINGS_MAX {
+            spellings.insert(spelling(logon), verdict.domain.to_uppercase());
+        }
+    }
+
     /// Waits until a logon of this client to this domain may go on.
-    pub async fn take(self: &Arc<Self>, client: Option<IpAddr>, domain: Foreign) -> Turn {
+    pub async fn take(self: &Arc<Self>, client: Option<IpAddr>, domain: ForeignDomain) -> Turn {
         let mut turn = Turn { turns: Arc::clone(self), entered: Vec::new(), places: Vec::new() };
-        turn.enter(Queue::ClientAndDomain(client, domain.clone())).await;
+        turn.enter(QueueKey::ClientAndDomain(client, domain.clone())).await;
         if domain.is_some() {
-            turn.enter(Queue::ClientAbroad(client)).await;
-            turn.enter(Queue::Domain(domain)).await;
-            turn.enter(Queue::Abroad).await;
+            turn.enter(QueueKey::ClientToForeign(client)).await;
+            turn.enter(QueueKey::Domain(domain)).await;
+            turn.enter(QueueKey::AllForeign).await;
         } else {
-            turn.enter(Queue::Domain(None)).await;
+            turn.enter(QueueKey::Domain(None)).await;
         }
         turn
     }
 }
 
 impl Turn {
-    async fn enter(&mut self, queue: Queue) {
+    async fn enter(&mut self, key: QueueKey) {
         let places = {
-            let mut lines = self.turns.0.lock();
-            let line =
-                lines.entry(queue.clone()).or_insert_with(|| Line { places: Arc::new(Semaphore::new(queue.places())), logons: 0 });
-            line.logons += 1;
-            Arc::clone(&line.places)
+            let mut queues = self.turns.queues.lock();
+            let queue =
+                queues.entry(key.clone()).or_insert_with(|| Queue { places: Arc::new(Semaphore::new(key.places())), logons: 0 });
+            queue.logons += 1;
+            Arc::clone(&queue.places)
         };
-        self.entered.push(queue);
+        self.entered.push(key);
         self.places.push(places.acquire_owned().await.expect("nobody closes a queue"));
     }
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        let mut lines = self.turns.0.lock();
-        for queue in &self.entered {
-            match lines.get_mut(queue) {
-                Some(line) if line.logons > 1 => line.logons -= 1,
-                Some(_) | None => drop(lines.remove(queue)),
+        let mut queues = self.turns.queues.lock();
+        for key in &self.entered {
+            match queues.get_mut(key) {
+                Some(queue) if queue.logons > 1 => queue.logons -= 1,
+                Some(_) | None => drop(queues.remove(key)),
             }
         }
     }
@@ -129,7 +150,7 @@ mod tests {
         assert_eq!((own.len(), made_up.len()), (8, 24));
         assert!(at_once(&turns, 2, None).is_some() && at_once(&turns, 2, Some("OTHER")).is_some());
         drop((own, made_up));
-        assert!(turns.0.lock().is_empty());
+        assert!(turns.queues.lock().is_empty());
     }
 
     #[test]

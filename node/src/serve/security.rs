@@ -35,7 +35,7 @@ pub(super) fn load(config: &Config) -> Result<Security, Failure> {
         tokio::spawn(tls.clone().follow(Role::Node(config.node)));
     }
     let others = Admin::new([config.advertise.as_str()], ANSWER_WITHIN).through(tls.as_ref().map(Tls::dialer));
-    // With a connection for each call, clients could cause so many handshakes that Raft's must wait.
+    // With a connection for each call, clients could cause handshakes until Raft cannot connect.
     Ok(Security { tls, others: others.keeping_connections() })
 }
 

@@ -11,8 +11,8 @@ use rpc::proto::v1::domain_service_client::DomainServiceClient;
 use rpc::proto::v1::fence_service_client::FenceServiceClient;
 use rpc::proto::v1::file_server_service_client::FileServerServiceClient;
 use rpc::proto::v1::member_service_client::MemberServiceClient;
-use rpc::proto::v1::trust_service_client::TrustServiceClient;
 use rpc::proto::v1::netlogon_service_client::NetlogonServiceClient;
+use rpc::proto::v1::trust_service_client::TrustServiceClient;
 use tonic::{Code, Status};
 
 fn record(kind: &str, name: &str, key: &str, values: &[&str]) -> v1::CatalogRecord {

@@ -23,7 +23,7 @@ const SEALED: [&str; 6] = ["-Q", "-N", "-Y", "GSSAPI", "-O", "minssf=56"];
 /// How long a controller may take for a password or a change.
 const CHANGE_WITHIN: Duration = Duration::from_secs(20);
 pub const LDAP_PORT: u16 = 389;
-const KERBEROS_PORT: u16 = 88;
+pub const KERBEROS_PORT: u16 = 88;
 /// The passwords of the computer account that are tried: the current one, a pending one, and
 /// former ones, which a controller has until it replicates.
 pub const SECRETS_MAX: usize = 4;

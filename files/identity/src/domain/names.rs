@@ -223,7 +223,9 @@ impl Domain {
             *self.0.lookup_problem.lock() = Some(format!("no controller has answered within {PATIENCE:?}"));
         }
         self.cache().learn_own(&account);
-        wanted.retain(|query| self.cache().get(query).is_none());
+        // A logon name of the own domain can have any suffix, so it must not hide a trusted account.
+        let has_suffix = |query: &Query| matches!(query, Query::Name { domain, .. } if domain.contains('.'));
+        wanted.retain(|query| has_suffix(query) || self.cache().get(query).is_none());
         self.ask_trusts(&wanted).await;
         let (own, cache) = (self.own_domain(), self.cache());
         for ((asked, answer), query) in open.into_iter().zip(&queries) {
@@ -231,6 +233,7 @@ impl Domain {
                 .as_ref()
                 .filter(|(_, own)| own.contains(query))
                 .map(|(named, _)| named.clone())
+                .or_else(|| self.0.trusts.get(query).filter(|_| has_suffix(query)))
                 .or_else(|| cache.get(query))
                 .or_else(|| self.0.trusts.get(query));
             if let (Some(named), Query::Sid(sid)) = (answer, asked) {

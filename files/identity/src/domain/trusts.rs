@@ -1,7 +1,7 @@
 //! Names and SIDs of trusted domains. LDAP has only the own domain, so the leader asks a controller
 //! with MS-LSAT.
 //!
-//! Each domain is asked apart, so that a domain that is down hides no name of another.
+//! Each domain is asked separately, so that a domain that is down hides no name of another.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -32,9 +32,9 @@ const AES: u32 = 24;
 /// Two changes in LDIF, either of which gives the account its password.
 pub(super) struct Changes {
     /// The change with all attributes.
-    pub(super) whole: String,
+    pub(super) full: String,
     /// The change that needs the fewest rights.
-    pub(super) least: String,
+    pub(super) minimal: String,
 }
 
 impl std::fmt::Debug for Changes {
@@ -98,7 +98,7 @@ fn addition(account: &Account, services: &[String], password: &[u8]) -> Changes 
     let (own, further): (Vec<&String>, Vec<&String>) =
         services.iter().partition(|service| [name, host].iter().any(|own| is_same_host(own, host_of(service))));
     let lines = |services: Vec<&String>| services.iter().map(|service| line(SERVICES, service)).collect::<String>();
-    let least = [
+    let minimal = [
         "changetype: add\n".to_owned(),
         line("objectClass", "computer"),
         line("sAMAccountName", format!("{name}$")),
@@ -108,21 +108,21 @@ fn addition(account: &Account, services: &[String], password: &[u8]) -> Changes 
         lines(own),
     ]
     .concat();
-    Changes { whole: [least.clone(), lines(further), line(ENCRYPTION_TYPES, AES.to_string())].concat(), least }
+    Changes { full: [minimal.clone(), lines(further), line(ENCRYPTION_TYPES, AES.to_string())].concat(), minimal }
 }
 
 /// Writes only what differs, because a user who may reset a password need not have any other right.
 fn takeover(entry: Entry<'_>, host: &str, services: &[String], password: &[u8]) -> Changes {
     let set = |name, value: u32| step("replace", name, (number(entry, name) != value).then(|| value.to_string()));
     let (usable, password) = (number(entry, CONTROL) & !(DISABLED | NO_AUTH_DATA), step("replace", "unicodePwd", [password]));
-    let whole = modification(&[
+    let full = modification(&[
         set(CONTROL, usable & !PASSWORD_NOT_REQUIRED),
         set(ENCRYPTION_TYPES, AES),
         step("replace", HOST, entry.value(HOST).is_none().then_some(host)),
         step("add", SERVICES, services.iter().filter(|service| !has_service(entry, service))),
         password.clone(),
     ]);
-    Changes { whole, least: modification(&[set(CONTROL, usable), password]) }
+    Changes { full, minimal: modification(&[set(CONTROL, usable), password]) }
 }
 
 /// Empty if the account gets tickets with AES already.
@@ -158,13 +158,13 @@ impl Administrator {
         };
         let entry = Entry(&found);
         if !step_to_aes(entry).is_empty()
-            && let Err(why) = self.change_as_either(account, place, &modification(&[step_to_aes(entry)])).await
+            && let Err(why) = self.change_as_computer_or_user(account, place, &modification(&[step_to_aes(entry)])).await
         {
             warnings.push(format!("Kerberos fails until an administrator sets {ENCRYPTION_TYPES} of the account to {AES}: {why}"));
         }
         let set_host = modification(&[step("replace", HOST, &account.hosts[..1])]);
         if entry.value(HOST).is_none()
-            && let Err(why) = self.change_as_either(account, place, &set_host).await
+            && let Err(why) = self.change_as_computer_or_user(account, place, &set_host).await
         {
             warnings.push(format!("the account has no {HOST}: {why}"));
         }
@@ -188,7 +188,7 @@ impl Administrator {
     /// A validated write takes only service names for the account's own DNS names
     /// (MS-ADTS 3.1.1.5.3.1.1.4). So after a refusal, the host first becomes such a name.
     async fn add_services(&self, plan: &JoinPlan, host: &str, services: &[&str]) -> Result<(), NotMade> {
-        let change = async |step| self.change_as_either(&plan.account, &plan.place, &modification(&[step])).await;
+        let change = async |step| self.change_as_computer_or_user(&plan.account, &plan.place, &modification(&[step])).await;
         match change(step("add", SERVICES, services)).await {
             Err(NotMade::Refused(_)) if host.contains('.') => change(step("add", FURTHER_HOSTS, [host])).await?,
             ended => return ended,
@@ -200,7 +200,7 @@ impl Administrator {
     }
 
     /// Makes a change as the computer, or else as the user. The error is that of the user.
-    pub(super) async fn change_as_either(&self, account: &Account, place: &str, change: &str) -> Result<(), NotMade> {
+    pub(super) async fn change_as_computer_or_user(&self, account: &Account, place: &str, change: &str) -> Result<(), NotMade> {
         let as_computer = async {
             let (controller, keytab) = (self.located.controller(&self.realm)?, Keytab::read(account.keytab(None))?);
             controller.log_on(&keytab).await?.change(&(line("dn", place) + change)).await
@@ -216,7 +216,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_least_addition_is_what_the_machine_account_quota_allows() {
+    fn the_minimal_addition_is_what_the_machine_account_quota_allows() {
         let account = Account {
             realm: "EXAMPLE.NET".to_owned(),
             domain: "EXAMPLE".to_owned(),
@@ -231,11 +231,11 @@ mod tests {
             change_id: 0,
             former: Vec::new(),
         };
-        let Changes { whole, least } = addition(&account, &services_of("NAS", &account.hosts, None), b"password");
-        let names: BTreeSet<&str> = least.lines().skip(1).filter_map(|line| line.split(':').next()).collect();
+        let Changes { full, minimal } = addition(&account, &services_of("NAS", &account.hosts, None), b"password");
+        let names: BTreeSet<&str> = minimal.lines().skip(1).filter_map(|line| line.split(':').next()).collect();
         assert_eq!(names, [HOST, SERVICES, CONTROL, "unicodePwd", "objectClass", "sAMAccountName"].into());
-        assert!(has_service(Entry(&least), "nfs/nas.example.net") && !has_service(Entry(&least), "cifs/files.example.net"));
-        assert!(has_service(Entry(&whole), "cifs/files.example.net") && step_to_aes(Entry(&whole)).is_empty());
+        assert!(has_service(Entry(&minimal), "nfs/nas.example.net") && !has_service(Entry(&minimal), "cifs/files.example.net"));
+        assert!(has_service(Entry(&full), "cifs/files.example.net") && step_to_aes(Entry(&full)).is_empty());
     }
 
     #[test]

@@ -4,8 +4,8 @@
 //! it. So Windows reuses only an account of the joining user or of an administrator (KB5020276).
 
 use identity::Sid;
-use identity::domain::SidType;
 use identity::domain::controller::Entry;
+use identity::domain::{Account, SidType};
 use identity::sid::{self, ADMINISTRATORS};
 
 use super::{Administrator, JoinPlan};
@@ -23,7 +23,7 @@ pub struct ForeignOwner {
     /// As `EXAMPLE\helpdesk`, or a SID.
     pub name: String,
     /// The joining user is an administrator, and so needs no account that another has prepared.
-    pub is_avoidable: bool,
+    pub joiner_is_admin: bool,
 }
 
 /// The owner in a self-relative security descriptor (MS-DTYP 2.4.6).
@@ -32,9 +32,8 @@ fn owner_in(descriptor: &[u8]) -> Option<Sid> {
     Sid::decode(owner.get(..sid::length(owner)?)?)
 }
 
-fn is_administrators(group: &Sid) -> bool {
-    group.as_bytes() == ADMINISTRATORS
-        || group.is_of_domain() && group.split().is_some_and(|(_, id)| ADMINISTRATOR_GROUPS.contains(&id))
+fn is_admin_group(account: &Account, group: &Sid) -> bool {
+    group.as_bytes() == ADMINISTRATORS || ADMINISTRATOR_GROUPS.iter().any(|id| account.sid.with(*id).as_ref() == Some(group))
 }
 
 impl Administrator {
@@ -43,28 +42,32 @@ impl Administrator {
         if !plan.exists {
             return Ok(None);
         }
-        let account = self.controller.read(&plan.place, &[DESCRIPTOR, CREATOR]).await?;
-        let Some(owner) = Entry(&account).value(DESCRIPTOR).and_then(|descriptor| owner_in(&descriptor)) else {
-            return Ok(Some(ForeignOwner { name: format!("an owner whom {} may not see", self.principal()), is_avoidable: false }));
-        };
-        let creator = Entry(&account).value(CREATOR).and_then(|creator| Sid::decode(&creator));
-        let Some(owner) = [Some(owner), creator].into_iter().flatten().find(|sid| !is_administrators(sid)) else { return Ok(None) };
         // The root DSE has the SIDs of the user who asks.
-        let joining = self.groups_of("").await?;
+        let (found, joiner) = (self.controller.read(&plan.place, &[DESCRIPTOR, CREATOR]).await?, self.groups_of("").await?);
+        let joiner_is_admin = joiner.iter().any(|group| is_admin_group(&plan.account, group));
+        let Some(owner) = Entry(&found).value(DESCRIPTOR).and_then(|descriptor| owner_in(&descriptor)) else {
+            return Ok(Some(ForeignOwner { name: format!("an owner whom {} may not see", self.principal()), joiner_is_admin }));
+        };
+        let creator = Entry(&found).value(CREATOR).and_then(|creator| Sid::decode(&creator));
+        for owner in std::iter::once(owner).chain(creator).filter(|sid| !is_admin_group(&plan.account, sid)) {
+            if let Some(name) = self.name_if_foreign(&plan.account, &owner, &joiner).await? {
+                return Ok(Some(ForeignOwner { name, joiner_is_admin }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// `joiner` has the SIDs of the joining user and of that user's groups.
+    async fn name_if_foreign(&self, account: &Account, owner: &Sid, joiner: &[Sid]) -> Result<Option<String>, String> {
         let found = self.find_entries(&format!("(objectSid={owner})"), &["sAMAccountName", "sAMAccountType"]).await?;
         let entry = Entry::all(&found).next().unwrap_or(Entry(""));
-        let is_joining_user =
-            joining.contains(&owner) && entry.kind().is_none_or(|kind| kind == SidType::User) && owner.is_of_domain();
+        let is_joiner = joiner.contains(owner) && entry.kind().is_none_or(|kind| kind == SidType::User) && owner.is_of_domain();
         let groups = match entry.text("dn") {
             Some(place) => self.groups_of(&place).await?,
             None => Vec::new(),
         };
-        if is_joining_user || groups.iter().any(is_administrators) {
-            return Ok(None);
-        }
-        let name =
-            entry.text("sAMAccountName").map_or_else(|| owner.to_string(), |name| format!("{}\\{name}", plan.account.domain));
-        Ok(Some(ForeignOwner { name, is_avoidable: joining.iter().any(is_administrators) }))
+        let name = entry.text("sAMAccountName").map_or_else(|| owner.to_string(), |name| format!("{}\\{name}", account.domain));
+        Ok((!is_joiner && !groups.iter().any(|group| is_admin_group(account, group))).then_some(name))
     }
 
     async fn groups_of(&self, place: &str) -> Result<Vec<Sid>, String> {

@@ -34,7 +34,7 @@ impl User {
         if ["", realm, &short_name.to_uppercase()].contains(&&*domain) {
             return User { shown: format!("{name}@{realm}"), readings: vec![principal(realm, false)] };
         }
-        // The DNS name before a backslash is a realm. As a suffix, any user could have it.
+        // The DNS name before a backslash is a realm. As a logon name it could mean another user.
         let is_realm = text.contains('\\') && domain.contains('.');
         let readings = [(!is_realm).then(|| principal(&domain, true)), domain.contains('.').then(|| principal(&domain, false))];
         User { shown: text.to_owned(), readings: readings.into_iter().flatten().collect() }

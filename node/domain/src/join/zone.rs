@@ -10,7 +10,7 @@ use identity::domain::Account;
 use identity::domain::controller::Entry;
 
 use super::attributes::{modification, step};
-use super::{Administrator, NO_SUCH_OBJECT, NotMade, line, result_code};
+use super::{Administrator, NO_SUCH_OBJECT, NotMade, REFERRAL, line, result_code};
 use crate::locate::Dns;
 
 const RECORDS: &str = "dnsRecord";
@@ -27,13 +27,11 @@ const TTL_SECONDS: u32 = 900;
 
 /// The state of one DNS name of the cluster after a join.
 #[derive(Debug)]
-pub enum Registration {
+pub struct Registration {
     /// The join has added addresses.
-    Added,
-    /// The name needs no change.
-    Present,
-    /// The operator has to enter the addresses, as this sentence says.
-    Missing(String),
+    pub is_added: bool,
+    /// A sentence that tells the operator which records may have to be entered.
+    pub advice: Option<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -92,33 +90,31 @@ impl Administrator {
     /// Makes a DNS name of the cluster lead to the pool. A name that leads elsewhere stays as it is.
     /// Without a pool, it only checks that the name has an address.
     pub async fn register(&self, account: &Account, host: &str, pool: &[IpAddr]) -> Registration {
-        let resolve = async { Dns::new(Arc::default())?.addresses(host).await };
-        if pool.is_empty() {
-            let advice = "Add the cluster's addresses there, so that clients can use Kerberos";
-            return resolve.await.map_or_else(
-                |_| Registration::Missing(format!("DNS has no address for {host}. {advice}")),
-                |_| Registration::Present,
-            );
-        }
-        let why = match self.write_records(account, host, pool).await {
-            Ok(registration) => return registration,
-            Err(why) => why,
-        };
-        // The operator may have entered the addresses in another name server, or behind an alias.
-        if resolve.await.is_ok_and(|found| found.iter().all(|address| pool.contains(address))) {
-            return Registration::Present;
-        }
+        let written = if pool.is_empty() { Ok(false) } else { self.write_records(account, host, pool).await };
+        let found = async { Dns::new(Arc::default())?.addresses(host).await }.await;
+        let is_pool = |found: &Vec<IpAddr>| found.len() == pool.len() && found.iter().all(|address| pool.contains(address));
         let entry = |address: &IpAddr| format!("{host}. {} {address}", if address.is_ipv4() { "A" } else { "AAAA" });
         let entries = pool.iter().map(entry).collect::<Vec<_>>().join(", ");
-        Registration::Missing(format!("{host} is not registered, because {why}. Enter into DNS: {entries}"))
+        let advice = match (&written, found) {
+            (_, Ok(found)) if pool.is_empty() || is_pool(&found) => None,
+            _ if pool.is_empty() => {
+                Some(format!("DNS has no address for {host}. Add the cluster's addresses there, so that clients can use Kerberos"))
+            }
+            (Err(why), _) => Some(format!("{host} is not registered, because {why}. Enter into DNS: {entries}")),
+            (Ok(_), _) => Some(format!(
+                "on this machine, {host} does not lead to the pool yet. That can take some minutes. If another name server has the zone, enter there: {entries}"
+            )),
+        };
+        Registration { is_added: matches!(written, Ok(true)), advice }
     }
 
-    async fn write_records(&self, account: &Account, host: &str, pool: &[IpAddr]) -> Result<Registration, NotRegistered> {
+    /// Returns false if the zone has the addresses already.
+    async fn write_records(&self, account: &Account, host: &str, pool: &[IpAddr]) -> Result<bool, NotRegistered> {
         let place = self.place_in_zone(host).await?;
         let entry = self.read_if_present(&place).await?;
-        let Some(change) = change_of(entry.as_deref().map(Entry), pool)? else { return Ok(Registration::Present) };
-        self.change_as_either(account, &place, &change).await?;
-        Ok(Registration::Added)
+        let Some(change) = change_of(entry.as_deref().map(Entry), pool)? else { return Ok(false) };
+        self.change_as_computer_or_user(account, &place, &change).await?;
+        Ok(true)
     }
 
     /// The distinguished name that a host has in the innermost zone around it.
@@ -141,7 +137,7 @@ impl Administrator {
 
     async fn read_if_present(&self, place: &str) -> Result<Option<String>, NotRegistered> {
         match self.controller.read(place, &[RECORDS, TOMBSTONED]).await {
-            Err(why) if result_code(&why) == Some(NO_SUCH_OBJECT) => Ok(None),
+            Err(why) if matches!(result_code(&why), Some(NO_SUCH_OBJECT | REFERRAL)) => Ok(None),
             read => read.map(Some).map_err(NotRegistered::Unreadable),
         }
     }

@@ -4,6 +4,7 @@
 //! has a connection to itself, so that a slow call holds up no other.
 
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -30,7 +31,7 @@ const CONFIRM_WITHIN: Duration = Duration::from_secs(2);
 /// How long a controller may take for a logon or a lookup. It may have to ask another domain.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// A channel that was silent for longer is confirmed before a logon, which cannot be sent again.
-const TRUSTED_FOR: Duration = Duration::from_secs(1);
+const CONFIRM_AFTER: Duration = Duration::from_secs(1);
 /// A connection that was idle for longer is not used, because a firewall may have forgotten it.
 const IDLE_FOR_MAX: Duration = Duration::from_secs(30);
 const IDLE_CONNECTIONS_MAX: usize = 32;
@@ -51,7 +52,12 @@ const NO_TRUST_SAM_ACCOUNT: NtStatus = NtStatus(0xC000_018B);
 pub(super) struct Service {
     pub(super) host: String,
     pub(super) address: SocketAddr,
+    pub(super) newest_key: NewestKey,
 }
+
+/// The session key with which a controller unseals new connections. The lock is held from a
+/// challenge to its response, because a controller also keeps only the account's newest challenge.
+pub(super) type NewestKey = Arc<tokio::sync::Mutex<Option<SessionKey>>>;
 
 #[derive(Debug)]
 pub(super) struct Channel {
@@ -122,6 +128,7 @@ impl Channel {
         let (host, name, own) = (&service.host, &account.name, rand::random::<[u8; 8]>());
         let mut plain = Connection::bind(connect(service.address).await?, NETLOGON, None).await?;
         let asked = Writer::default().structure(&[Text(format!("\\\\{host}"))]).text(&format!("{name}\0")).bytes(&own);
+        let mut newest_key = service.newest_key.lock().await;
         let results = plain.call(REQUEST_CHALLENGE, asked).await?;
         let theirs = succeeded(&results)?.bytes(8).and_then(|bytes| bytes.try_into().ok()).ok_or(DAMAGED.to_owned())?;
         let key = SessionKey::new(hash, own, theirs);
@@ -137,6 +144,8 @@ impl Channel {
         if proof != key.encrypt(theirs) || options & NEEDED != NEEDED {
             return Err("it does not know the account's password, or offers no AES".to_owned().into());
         }
+        *newest_key = Some(key);
+        drop(newest_key);
         let channel = Channel {
             service: service.clone(),
             domain: account.domain.clone(),
@@ -167,7 +176,9 @@ impl Channel {
         let message = Writer::default().u32(0).u32(3).bytes(format!("{}\0{}\0", self.domain, self.computer).as_bytes());
         let bound =
             async { Connection::bind(connect(address).await?, interface, Some((Seal::new(self.key, true), message.0))).await };
-        within(BIND_WITHIN, bound).await.map_err(CallError::NotRun)
+        let connection = within(BIND_WITHIN, bound).await.map_err(CallError::NotRun)?;
+        let is_newest = *self.service.newest_key.lock().await == Some(self.key);
+        if is_newest { Ok(connection) } else { Err(CallError::NotRun("a newer channel has replaced this one".to_owned())) }
     }
 
     fn take_idle(&self) -> Option<Connection<TcpStream>> {
@@ -176,7 +187,7 @@ impl Channel {
         idle.pop().map(|(connection, _)| connection)
     }
 
-    /// A call that fails or is given up takes its half-read connection with it.
+    /// A failed or cancelled call closes its connection, on which an answer may still arrive.
     async fn call(&self, operation: u16, arguments: Writer) -> Result<Vec<u8>, CallError> {
         let mut connection = match self.take_idle() {
             Some(connection) => connection,
@@ -225,7 +236,7 @@ impl Channel {
     async fn confirm_if_silent(&self) -> Result<(), CallError> {
         let confirmed = async {
             let mut credential = self.credential.lock().await;
-            let is_silent = self.answered.lock().elapsed() >= TRUSTED_FOR;
+            let is_silent = self.answered.lock().elapsed() >= CONFIRM_AFTER;
             if is_silent { self.confirm(&mut credential).await } else { Ok(()) }
         };
         within(CONFIRM_WITHIN, confirmed).await.map_err(CallError::NotRun)
@@ -256,9 +267,7 @@ impl Channel {
 
     pub(super) async fn translate(&self, accounts: &[String]) -> Result<Vec<pb::TranslatedAccount>, CallError> {
         self.confirm_if_silent().await?;
-        // A firewall may close only this service's port, which is no reason for a new channel.
-        let address = address_of(LSA, self.service.address.ip()).await?;
-        let mut connection = self.bind(LSA, address).await.map_err(String::from)?;
+        let mut connection = self.bind(LSA, address_of(LSA, self.service.address.ip()).await?).await?;
         within(ANSWER_WITHIN, lsa::translate(&mut connection, accounts)).await
     }
 }

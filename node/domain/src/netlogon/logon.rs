@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_refusal_without_authority_and_without_a_counted_password_is_open() {
+    fn only_a_refusal_without_authority_and_without_a_counted_password_goes_to_a_second_controller() {
         let is_final = |authoritative, status: NtStatus| {
             verdict_of(&Writer::default().u32(6).u32(0).u32(authoritative).u32(0).u32(status.0).0).unwrap().is_final
         };

@@ -14,6 +14,7 @@ const LOOKUP_SIDS_3: u16 = 76;
 const LOOKUP_NAMES_4: u16 = 77;
 const SOME_NOT_MAPPED: NtStatus = NtStatus(0x107);
 const NONE_MAPPED: NtStatus = NtStatus(0xC000_0073);
+const CANNOT_PERFORM: u32 = 0x6d8;
 /// `LsapLookupWksta` searches all trusted domains, and revision 2 includes other forests.
 const LOOKUP_LEVEL: u32 = 1;
 const CLIENT_REVISION: u32 = 2;
@@ -24,12 +25,11 @@ pub(super) async fn translate(
     connection: &mut Connection<TcpStream>,
     accounts: &[String],
 ) -> Result<Vec<pb::TranslatedAccount>, CallError> {
-    let names: Vec<Field> = accounts.iter().filter(|text| text.parse::<Sid>().is_err()).cloned().map(Field::Counted).collect();
-    let mut of_names = Vec::new().into_iter();
-    if !names.is_empty() {
-        let arguments = Writer::default().count(names.len()).count(names.len()).structure(&names);
-        of_names = look_up(connection, LOOKUP_NAMES_4, arguments, sids_in).await?.into_iter();
-    }
+    let names: Vec<&str> = accounts.iter().filter(|text| text.parse::<Sid>().is_err()).map(String::as_str).collect();
+    let mut of_names = match sids_of(connection, &names).await {
+        Err(CallError::Fault { status: CANNOT_PERFORM, .. }) => sids_one_by_one(connection, &names).await?.into_iter(),
+        found => found?.into_iter(),
+    };
     let sids: Vec<Option<Sid>> = accounts.iter().map(|text| text.parse().ok().or_else(|| of_names.next().flatten())).collect();
     let rows: Vec<Vec<Field>> = sids.iter().flatten().map(|sid| vec![Field::Sid(sid.clone())]).collect();
     let mut of_sids = Vec::new().into_iter();
@@ -38,6 +38,30 @@ pub(super) async fn translate(
     }
     let entry = |sid: Option<Sid>| Some(pb::TranslatedAccount { sid: sid?.as_bytes().to_vec(), ..of_sids.next()?? });
     Ok(sids.into_iter().map(entry).map(Option::unwrap_or_default).collect())
+}
+
+async fn sids_of(connection: &mut Connection<TcpStream>, names: &[&str]) -> Result<Vec<Option<Sid>>, CallError> {
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+    let names: Vec<Field> = names.iter().map(|name| Field::Counted((*name).to_owned())).collect();
+    look_up(connection, LOOKUP_NAMES_4, Writer::default().count(names.len()).count(names.len()).structure(&names), sids_in).await
+}
+
+/// Samba fails a whole request if a trusted domain lacks one of the names, and also if that domain
+/// is down. An account that every domain has tells the two apart.
+async fn sids_one_by_one(connection: &mut Connection<TcpStream>, names: &[&str]) -> Result<Vec<Option<Sid>>, CallError> {
+    let mut sids = Vec::new();
+    for name in names {
+        sids.push(match sids_of(connection, &[name]).await {
+            Err(CallError::Fault { status: CANNOT_PERFORM, .. }) => None,
+            found => found?.pop().flatten(),
+        });
+    }
+    if let Some((domain, _)) = names.iter().find_map(|name| name.split_once('\\')).filter(|_| sids.iter().all(Option::is_none)) {
+        sids_of(connection, &[&format!("{domain}\\krbtgt")]).await.map_err(|why| format!("{why}; the other domain may be down"))?;
+    }
+    Ok(sids)
 }
 
 /// Appends the arguments that both calls share. The result is empty if no account is known.

@@ -173,15 +173,16 @@ pub(super) async fn join(asked: DomainJoin) -> Result<(), Failure> {
     // A cluster that uses the account already loses nothing by a new password.
     warnings.extend(check_owner(&administrator, &plan, asked.accept_owner || !described.account.is_empty()).await?);
     let pool = if asked.no_dns { Vec::new() } else { pool(&cluster, &asked.remote).await? };
-    let lagging = carry_out(&cluster, &administrator, &plan, &mut warnings).await?;
+    let lagging = carry_out(&cluster, &administrator, &plan, &mut warnings).await;
+    // The leader may still finish the join, so the operator needs the warnings after a failure too.
+    let with_warning = |failure: Failure, warning: &String| failure.with(&format!(". Warning: {}", printable(warning)));
+    let lagging = lagging.map_err(|failure| warnings.iter().fold(failure, with_warning))?;
     warnings.extend(lagging.iter().map(|node| format!("{node} has not confirmed the join: run tenure doctor")));
     let mut registered = Vec::new();
     for host in plan.account.hosts.iter().filter(|host| host.contains('.')) {
-        match administrator.register(&plan.account, host, &pool).await {
-            Registration::Added => registered.push(host.clone()),
-            Registration::Present => {}
-            Registration::Missing(advice) => warnings.push(advice),
-        }
+        let Registration { is_added, advice } = administrator.register(&plan.account, host, &pool).await;
+        registered.extend(is_added.then(|| host.clone()));
+        warnings.extend(advice);
     }
     warnings.extend((plan.exists && asked.ou.is_some()).then(|| "the account stays in its organisational unit".to_owned()));
     let Account { realm, name, hosts, domain, controller, .. } = plan.account;
@@ -199,10 +200,10 @@ pub(super) async fn join(asked: DomainJoin) -> Result<(), Failure> {
 async fn check_owner(administrator: &Administrator, plan: &JoinPlan, is_accepted: bool) -> Result<Option<String>, Failure> {
     let owner = administrator.foreign_owner(plan).await;
     let owner = owner.map_err(|why| unchanged(format!("cannot read the owner of {}: {why}", plan.place)))?;
-    let Some(ForeignOwner { name, is_avoidable }) = owner else { return Ok(None) };
+    let Some(ForeignOwner { name, joiner_is_admin }) = owner else { return Ok(None) };
     let danger =
         format!("{} belongs to {name}. That owner can reset its password, and pose as any user of the cluster", plan.place);
-    if is_avoidable && !is_accepted {
+    if joiner_is_admin && !is_accepted {
         return Err(unchanged(format!(
             "{}: delete the account, choose another with --name, or pass --accept-owner",
             printable(&danger)

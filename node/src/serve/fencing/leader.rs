@@ -95,7 +95,8 @@ impl FenceNode {
         }
         let member = self.coordinator.status().await.ok()?.members.into_iter().find(|member| member.node == node)?;
         let within = if member.reachable == Some(false) && !may_lose_power { UNREACHED_ANSWER_WITHIN } else { ANSWER_WITHIN };
-        self.others.clone().within(within).await_calls(&member.member.address, request).await.ok()
+        // This call has its own connection, because a broken one of other calls would cause a fence.
+        self.others.clone().keeping_connections().within(within).await_calls(&member.member.address, request).await.ok()
     }
 
     /// Returns if a lost node reports no calls before its eviction has reached Ceph, as when the

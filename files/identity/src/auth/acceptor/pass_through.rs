@@ -26,6 +26,8 @@ const CAUSES: [(u32, &str); 10] = [
     (0xC000_0224, "the user has to change the password first"),
     (0xC000_0234, "the account is locked out"),
 ];
+/// The statuses that the leader gives a logon which no controller has checked.
+const UNCHECKED: [u32; 2] = [0xC000_005E, 0xC000_018D];
 const WRONG_PASSWORD: NtStatus = NtStatus(0xC000_006A);
 
 /// Whose user a client names.
@@ -111,7 +113,11 @@ impl Acceptor {
         let pb::LogonVerdict { status, problem, domain, user, sid, groups, session_key } = verdict;
         let groups = groups.iter().map(|group| Sid::decode(group)).collect::<Option<Vec<Sid>>>();
         let (0, Some(sid), Some(groups), Ok(key)) = (status, Sid::decode(&sid), groups, session_key.try_into()) else {
-            self.problem = Some(if problem.is_empty() { cause(NtStatus(status)) } else { problem });
+            self.problem = Some(if UNCHECKED.contains(&status) && !problem.is_empty() {
+                problem
+            } else {
+                format!("{} {problem}", cause(NtStatus(status))).trim_end().to_owned()
+            });
             return Err(AuthError::LogonFailure);
         };
         let client = ntlm.admit(message, Identity::User(sid.to_string()), key).map_err(|error| self.refuse_ntlm(error))?;

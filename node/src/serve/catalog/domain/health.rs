@@ -9,7 +9,7 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::AccountState;
 use smb::domain::Keytab;
 use tenure_catalog::account;
-use tenure_domain::{Failure, Wanted};
+use tenure_domain::{Failure, Wanted, may_lag};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 
@@ -116,10 +116,17 @@ impl CatalogNode {
                 Found { state: AccountState::Unreachable, controller: String::new(), problem }
             }
             // Netlogon may also accept the password before the last one, but tickets are issued for the last.
-            Ok(controller) => match self.try_keys(&keys, &Wanted { named: vec![controller.clone()], ..wanted }).await {
-                Found { state: AccountState::Refused, problem, .. } if own.pending.is_none() => refused(problem),
-                _ => Found { state: AccountState::Accepted, controller, problem: String::new() },
-            },
+            Ok(controller) => {
+                let only = |host: &String| Wanted { named: vec![host.clone()], ..wanted.clone() };
+                let mut found = self.try_keys(&keys, &only(&controller)).await;
+                if found.state == AccountState::Refused && may_lag(&controller, &own) {
+                    found = self.try_keys(&keys, &only(&own.controller)).await;
+                }
+                if found.state == AccountState::Refused && own.pending.is_none() {
+                    return refused(found.problem);
+                }
+                Found { state: AccountState::Accepted, controller, problem: String::new() }
+            }
         }
     }
 

@@ -40,10 +40,10 @@ pub(super) struct Ids {
     known: Mutex<(Catalog, Arc<IdMap>)>,
     searches: Semaphore,
     failure: Mutex<Option<(Instant, String)>>,
-    /// The request that gathers this node's clients while another is under way.
+    /// Collects the SIDs for this node's next request to the leader.
     next: Mutex<Option<Batch>>,
-    /// Held while this node asks the leader for its clients' ids.
-    asking: tokio::sync::Mutex<()>,
+    /// Limits this node's requests that are under way.
+    requests: Semaphore,
 }
 
 /// One request to the leader for the SIDs of several clients.
@@ -55,8 +55,8 @@ struct Batch {
 
 impl Default for Ids {
     fn default() -> Ids {
-        let (known, failure, next, asking) = Default::default();
-        Ids { known, searches: Semaphore::new(SEARCHES_MAX), failure, next, asking }
+        let (known, failure, next) = Default::default();
+        Ids { known, searches: Semaphore::new(SEARCHES_MAX), failure, next, requests: Semaphore::new(SEARCHES_MAX) }
     }
 }
 
@@ -112,7 +112,7 @@ impl CatalogNode {
     }
 
     async fn send_batch(self: Arc<Self>) -> Result<(), Status> {
-        let _alone = self.member.ids.asking.lock().await;
+        let _place = self.member.ids.requests.acquire().await;
         let sids: Vec<Sid> = self.member.ids.next.lock().take().into_iter().flat_map(|batch| batch.sids).collect();
         let version = self.ask_for_ids(&sids).await?;
         self.await_catalog(pb::AwaitCatalogRequest { version, shares: Vec::new() }).await.map(drop)
@@ -134,15 +134,17 @@ impl CatalogNode {
         let own = if is_whole { self.own_domain().await.and_then(|domain| domain.with(DOMAIN_USERS)) } else { None };
         let (in_directory, others): (Vec<Sid>, Vec<Sid>) =
             sids.into_iter().chain(own).filter(|sid| map.lacks(sid)).partition(|sid| map.is_in_directory(sid));
+        // The SIDs may be those of several users, so a failure of one scheme must not skip the other.
+        let mut assigned = Ok(catalog.clone());
         if !others.is_empty() {
-            catalog = self.edit_ids(move |draft| Ok(draft.assign_slots(&others, &host_ids())?)).await?;
+            assigned = self.edit_ids(move |draft| Ok(draft.assign_slots(&others, &host_ids())?)).await;
         }
         if is_whole && map.uses_directory() {
             catalog = self.copy_ids(&[]).await?;
         } else if !in_directory.is_empty() {
             catalog = self.copy_ids(&in_directory).await?;
         }
-        Ok(catalog.version())
+        Ok(catalog.version().max(assigned?.version()))
     }
 
     async fn edit_ids(&self, edit: impl Fn(&mut Draft) -> Result<(), Status> + Send + Sync + 'static) -> Result<Catalog, Status> {

@@ -8,7 +8,7 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::ask_leader_request::Request;
 use rpc::proto::v1::ask_leader_response::Response;
 use tenure_catalog::account;
-use tenure_domain::{Failure, Netlogon, foreign_domain};
+use tenure_domain::{Failure, Netlogon};
 use tenure_sdk::AdminError;
 use tokio::time::timeout;
 use tonic::{Code, Status};
@@ -22,19 +22,23 @@ impl CatalogNode {
     /// Waits for the client's turn, and has the leader ask a controller.
     pub(super) async fn pass_logon_on(self: &Arc<Self>, client: Option<IpAddr>, logon: pb::NetworkLogon) -> pb::LogonVerdict {
         let membership = self.domain_in_use().map(|domain| domain.membership());
-        let domain = membership.and_then(|membership| foreign_domain(membership.account.as_ref()?, &logon));
+        let domain = membership.and_then(|membership| self.member.turns.foreign_domain(membership.account.as_ref()?, &logon));
         let answer = async {
             let (turn, node) = (self.member.turns.take(client.map(smb::host), domain).await, Arc::clone(self));
             // The turn lasts until the verdict, or a client could get more turns by hanging up.
             rpc::for_caller(Box::pin(async move {
                 let _turn = turn;
-                node.at_leader(|address| node.send_logon(address, Request::Logon(logon.clone()))).await
+                let answer = node.at_leader(|address| node.send_logon(address, Request::Logon(logon.clone()))).await;
+                if let Ok(Response::Logon(verdict)) = &answer {
+                    node.member.turns.learn(&logon, verdict);
+                }
+                answer
             }))
             .await
         };
         let why = match timeout(LOGON_WITHIN, answer).await {
             Ok(Ok(Response::Logon(verdict))) => return verdict,
-            Ok(other) => format!("the leader has not asked one: {}", problem(other)),
+            Ok(other) => format!("no verdict came from the leader: {}", problem(other)),
             Err(_) => format!("this logon and those before it have taken over {LOGON_WITHIN:?}"),
         };
         Netlogon::unchecked(&Failure::Unreachable(why))
