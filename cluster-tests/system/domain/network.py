@@ -59,7 +59,7 @@ def announced(host: str, site: str = "") -> list[str]:
 def name_server(*records: str, dead_ones_before: int = 0) -> Iterator[None]:
     """Replaces the controller's name server by one with these records and those of /etc/hosts."""
     log, before = folder("dns") / "log", RESOLVER.read_text()
-    options = ("--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--local=/#/", "--bind-interfaces", "--listen-address=10.0.0.100")
+    options = ("--keep-in-foreground", "--log-facility=-", "--conf-file=/dev/null", "--no-resolv", "--local=/#/", "--bind-interfaces", "--listen-address=10.0.0.100")
     server = start(log, "dnsmasq", *options, *records)
     until("the name server runs", lambda: "/etc/hosts" in log.read_text())
     for dead in range(100 - dead_ones_before, 100):

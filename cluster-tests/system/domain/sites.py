@@ -1,6 +1,7 @@
 """A domain with a branch, a read-only controller, replication that lags, and a trusted forest."""
 
 import functools
+import json
 
 from harness.cluster import DENIED, WORKS, Cluster
 from harness.domain_controller import PASSWORD, tool
@@ -42,8 +43,8 @@ def check_a_trusted_forest_has_names_and_keeps_nobody_waiting_when_it_is_down() 
         cluster.fails("has a user or group", "share", "set", "projects", r"allow+=OTHER\alice", on=follower)
         cluster.do("domain", "set", r"administrators+=other.test\Domain Admins", on=follower)
         cluster.do("idmap", "set", "schemes+=OTHER rid 100000-199999", on=follower)
-        found = cluster.json("idmap", "lookup", "dave@other.test", "gid:100513", on=follower)["accounts"]
-        equal([account["name"] for account in found], [r"OTHER\dave", r"OTHER\Domain Users"])
+        found = json.loads(cluster.tenure("idmap", "lookup", "-o", "json", "dave@other.test", "gid:100513", "gid:199999", "nobody@other.test", on=follower).stdout)["accounts"]
+        equal([account["name"] or "" for account in found], [r"OTHER\dave", r"OTHER\Domain Users", "", ""])
         has(output("rpcclient", f"127.0.0.{follower % 3 + 1}", "-U", ALICE, "-c", f"lookupsids {found[1]['sid']}"), r"OTHER\Domain Users")
         for name in (r"OTHER\Administrator", "Administrator@other.test", r"other.test\Administrator"):
             cluster.fails("lacks the right", *JOIN[:-1], name, text=PASSWORD)

@@ -26,7 +26,7 @@ const ANSWER_WITHIN: Duration = Duration::from_millis(2500);
 /// How long the name servers may take if the node has a recent answer to fall back on.
 const REFRESH_WITHIN: Duration = Duration::from_millis(600);
 const RECENT_FOR: Duration = Duration::from_secs(600);
-/// The requests that are under way. More would make each other miss their time on a busy machine.
+/// The requests that are under way. Each takes two sockets for every name server that it asks.
 const REQUESTS_MAX: usize = 20;
 /// Each name server has this head start before the next, because the operator has ordered them.
 const HEAD_START: Duration = Duration::from_millis(100);

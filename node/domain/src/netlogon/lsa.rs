@@ -14,7 +14,9 @@ const LOOKUP_SIDS_3: u16 = 76;
 const LOOKUP_NAMES_4: u16 = 77;
 const SOME_NOT_MAPPED: NtStatus = NtStatus(0x107);
 const NONE_MAPPED: NtStatus = NtStatus(0xC000_0073);
+/// The fault and the status with which Samba fails a request that has an unknown name.
 const CANNOT_PERFORM: u32 = 0x6d8;
+const NO_SUCH_USER: u32 = NtStatus::NO_SUCH_USER.0;
 /// `LsapLookupWksta` searches all trusted domains, and revision 2 includes other forests.
 const LOOKUP_LEVEL: u32 = 1;
 const CLIENT_REVISION: u32 = 2;
@@ -27,7 +29,9 @@ pub(super) async fn translate(
 ) -> Result<Vec<pb::TranslatedAccount>, CallError> {
     let names: Vec<&str> = accounts.iter().filter(|text| text.parse::<Sid>().is_err()).map(String::as_str).collect();
     let mut of_names = match sids_of(connection, &names).await {
-        Err(CallError::Fault { status: CANNOT_PERFORM, .. }) => sids_one_by_one(connection, &names).await?.into_iter(),
+        Err(CallError::Fault { status: CANNOT_PERFORM | NO_SUCH_USER, .. }) => {
+            sids_one_by_one(connection, &names).await?.into_iter()
+        }
         found => found?.into_iter(),
     };
     let sids: Vec<Option<Sid>> = accounts.iter().map(|text| text.parse().ok().or_else(|| of_names.next().flatten())).collect();
@@ -54,7 +58,7 @@ async fn sids_one_by_one(connection: &mut Connection<TcpStream>, names: &[&str])
     let mut sids = Vec::new();
     for name in names {
         sids.push(match sids_of(connection, &[name]).await {
-            Err(CallError::Fault { status: CANNOT_PERFORM, .. }) => None,
+            Err(CallError::Fault { status: CANNOT_PERFORM | NO_SUCH_USER, .. }) => None,
             found => found?.pop().flatten(),
         });
     }
@@ -75,6 +79,7 @@ async fn look_up<T>(
     let results = connection.call(operation, accounts.u32(0).u32(0).u32(LOOKUP_LEVEL).u32(0).u32(0).u32(CLIENT_REVISION)).await?;
     match NtStatus(u32::from_le_bytes(*results.last_chunk().ok_or_else(damaged)?)) {
         NtStatus::SUCCESS | SOME_NOT_MAPPED => read(&results).ok_or_else(damaged),
+        NtStatus::NO_SUCH_USER => Err(CallError::Fault { operation, status: NO_SUCH_USER }),
         NONE_MAPPED => Ok(Vec::new()),
         status => Err(format!("it has answered with {status}; the other domain may be down").into()),
     }
