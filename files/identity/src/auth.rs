@@ -24,6 +24,8 @@ use std::fmt;
 
 pub use acceptor::{Acceptor, TOKEN_BYTES_MAX};
 pub use kerberos::check_keytab;
+#[doc(hidden)]
+pub use kerberos::gss::{GssKey, GssLogon, TicketRefused, user_digest};
 pub use names::ServerNames;
 pub(crate) use ntlm::upper;
 pub use ntlm::{NTLM_MESSAGE_BYTES_MAX, nt_hash};

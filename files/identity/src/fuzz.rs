@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use crate::Accounts;
 pub use crate::auth::kerberos::fuzz::kerberos;
 use crate::auth::kerberos::issue;
-pub use crate::auth::kerberos::issue::{domain, in_init, token};
+pub use crate::auth::kerberos::issue::{client_key, domain, in_init, token, token_of};
 use crate::auth::{Acceptor, Identity, ServerNames, Step, Users};
 use crate::domain::Domain;
 

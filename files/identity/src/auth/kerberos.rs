@@ -4,6 +4,7 @@ mod asn1;
 mod crypto;
 mod error_token;
 pub(crate) mod fuzz;
+pub(super) mod gss;
 pub(crate) mod issue;
 mod keytab;
 mod messages;

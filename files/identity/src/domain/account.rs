@@ -116,7 +116,7 @@ impl Account {
     /// Its versions are not those of the controller: a node tries each key, and `kinit` takes the highest, which is the current one.
     pub fn keytab(&self, further: Option<&Secret>) -> Vec<u8> {
         let (account, secrets) = (format!("{}$", self.name), self.secrets().chain(further).collect::<Vec<_>>());
-        let services = self.hosts.iter().flat_map(|host| [vec!["cifs", host], vec!["host", host]]);
+        let services = self.hosts.iter().flat_map(|host| [vec!["cifs", host], vec!["host", host], vec!["nfs", host]]);
         let highest = u32::try_from(secrets.len()).unwrap_or(u32::MAX);
         let of_account = (1..=highest).rev().zip(secrets).map(|(version, secret)| (vec![&*account], version, secret));
         let mut bytes = vec![5, 2];

@@ -1,11 +1,13 @@
 //! Issues tickets for tests and fuzz targets, as a KDC and its client would.
 
 use std::io::Write as _;
+use std::ops::Range;
 
 use der::Tag;
 
 use super::asn1::{application, context, encode, fields, number, time};
 use super::crypto::Key;
+use super::gss::GssKey;
 use super::{AUTHENTICATOR, IF_RELEVANT, KeytabEntry, MECHANISM, MUTUAL_REQUIRED, PAC, TICKET, encrypt, pac};
 use crate::domain::{Domain, DomainConfig};
 
@@ -65,11 +67,15 @@ fn message(tag: u32, values: &[Vec<u8>]) -> Vec<u8> {
 
 /// The EncTicketPart of alice. It lasts for a minute.
 pub(super) fn ticket(pac: &[u8], issued: u64) -> Vec<u8> {
+    ticket_of("alice", pac, issued..issued + 60)
+}
+
+fn ticket_of(user: &str, pac: &[u8], valid: Range<u64>) -> Vec<u8> {
     let typed = |kind, bytes: &[u8]| fields(&[number(kind), encode(Tag::OctetString, bytes)]);
     let data = encode(Tag::Sequence, &typed(IF_RELEVANT, &encode(Tag::Sequence, &typed(PAC, pac))));
-    let ([from, until], none) = ([issued, issued + 60].map(|seconds| time(seconds).unwrap_or_default()), Vec::new);
+    let ([from, until], none) = ([valid.start, valid.end].map(|seconds| time(seconds).unwrap_or_default()), Vec::new);
     let flags = encode(Tag::BitString, &[0; 5]);
-    message(3, &[flags, typed(18, &[2; 32]), text("R"), name("alice"), none(), from, none(), until, none(), none(), data])
+    message(3, &[flags, typed(18, &[2; 32]), text("R"), name(user), none(), from, none(), until, none(), none(), data])
 }
 
 pub(super) fn authenticator(presenter: &str, made: u64) -> Vec<u8> {
@@ -88,6 +94,18 @@ pub fn token(service_key: u8, ahead: u64, mutual: bool) -> Vec<u8> {
     let now = crate::domain::now();
     let request = request(service_key, &ticket(&pac(&key(1), &[]), now), &authenticator("alice", now + ahead), mutual);
     encode(application(0), &[&MECHANISM[..], &[1, 0], &request].concat())
+}
+
+/// The first token of a user whose ticket lasts for so many seconds.
+pub fn token_of(user: &str, seconds: u64, has_pac: bool) -> Vec<u8> {
+    let (now, pac) = (crate::domain::now(), if has_pac { pac(&key(1), &[]) } else { Vec::new() });
+    let request = request(1, &ticket_of(user, &pac, now..now + seconds), &authenticator(user, now), true);
+    encode(application(0), &[&MECHANISM[..], &[1, 0], &request].concat())
+}
+
+/// The client's key for the messages under any ticket of this module.
+pub fn client_key() -> GssKey {
+    GssKey::new(key(2), 0, 0)
 }
 
 /// NegTokenInit with this DER of mechanisms.

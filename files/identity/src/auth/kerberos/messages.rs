@@ -3,24 +3,24 @@
 use super::crypto::{BLOCK, Key, same};
 
 /// Key usages.
-const ACCEPTOR_SEAL: u8 = 22;
-const ACCEPTOR_SIGN: u8 = 23;
-const INITIATOR_SEAL: u8 = 24;
-const INITIATOR_SIGN: u8 = 25;
+pub(super) const ACCEPTOR_SEAL: u8 = 22;
+pub(super) const ACCEPTOR_SIGN: u8 = 23;
+pub(super) const INITIATOR_SEAL: u8 = 24;
+pub(super) const INITIATOR_SIGN: u8 = 25;
 /// Flags of a token.
-const SENT_BY_ACCEPTOR: u8 = 1;
-const SEALED: u8 = 2;
+pub(super) const SENT_BY_ACCEPTOR: u8 = 1;
+pub(super) const SEALED: u8 = 2;
 const ACCEPTOR_SUBKEY: u8 = 4;
-const HEADER_BYTES: usize = 16;
+pub(super) const HEADER_BYTES: usize = 16;
 /// Windows takes a sealed message of DCE/RPC only with a block of filler.
 const FILLER_BYTES: u8 = 16;
 
 #[derive(Debug)]
 pub(crate) struct Messages {
     pub(crate) key: Key,
-    flags: u8,
+    pub(super) flags: u8,
     /// The number of the next message in each direction.
-    sent: u64,
+    pub(super) sent: u64,
     received: u64,
 }
 
