@@ -55,8 +55,10 @@ pub use recycle::Recycling;
 #[doc(hidden)]
 pub use repeats::{LinuxClient, RepeatedChange};
 #[doc(hidden)]
-pub use rules::ExportOptions;
+pub use rules::{ExportOptions, NfsSecurity, UnknownSecurity};
 pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, UnixRules};
+#[doc(hidden)]
+pub use security::KerberosUser;
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::{Connecting, NotConnected, Share};
 #[doc(hidden)]
@@ -65,7 +67,7 @@ pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
 #[doc(hidden)]
 pub use special::{FOLDER_MARK, JUNCTION_MARK, SpecialFile, WINDOWS_TARGET, ea_bytes, reparse_tag};
 #[doc(hidden)]
-pub use storage::{NoRoom, without_private_characters};
+pub use storage::{NoRoom, Threads, without_private_characters};
 #[doc(hidden)]
 pub use tenure_sdk::waits;
 #[doc(hidden)]

@@ -104,6 +104,7 @@ impl Open {
         let is_same = self.share.config().share == share.config().share && self.share.is_current();
         let writer = self.handle.has_written().then_some(self.id);
         let entry = Entry::File(Arc::clone(&self.handle));
+        let share = share.view_at(|| self.handle.path(), false)?;
         is_same.then(|| Inode { share: Arc::clone(share), entry, writer, delegation: None, is_of_open: true })
     }
 }
@@ -115,7 +116,12 @@ impl Inode {
             Object::Special(link) => Entry::Special(link.into()),
         };
         let inode = Inode { share: Arc::clone(share), entry, writer: None, delegation: None, is_of_open: false };
-        if share.reaches(&inode.path()) { Ok(inode) } else { Err(FileError::NotFound) }
+        if !share.reaches(&inode.path()) {
+            return Err(FileError::NotFound);
+        }
+        // All users of a client share its cache, so another user's file must not look deleted.
+        let view = share.view_at(|| inode.path(), inode.file_type() == FileType::Folder).ok_or(FileError::AccessDenied)?;
+        Ok(Inode { share: Arc::clone(view), ..inode })
     }
 
     /// Its id, which never changes.
@@ -202,7 +208,13 @@ impl Inode {
             // The data of a pipe, socket or device never passes through the server, so its mode decides.
             Entry::Special(special) => self.share.allowed_by_mode(token, special)?,
         };
-        Ok(own & self.share.config().allows(token))
+        let config = self.share.config();
+        let of_view = match self.share.is_above_homes() {
+            true if config.may_have_top(self.path().names()) => AccessMask::READ_ATTRIBUTES,
+            true => AccessMask::FILE_GENERIC_READ | AccessMask::FILE_GENERIC_EXECUTE,
+            false => AccessMask::FILE_ALL,
+        };
+        Ok(own & of_view & config.allows(token))
     }
 
     /// The room that the caller has in this folder, or beside this file.
@@ -245,6 +257,9 @@ impl Inode {
 
     /// True if a user may look names up in this folder. It blocks.
     fn may_look_up(&self, token: &Token) -> storage::Result<bool> {
+        if self.share.is_above_homes() && self.share.config().may_have_top(self.path().names()) {
+            return Ok(false);
+        }
         if self.share.volume.is_unix() {
             return Ok(self.allowed(token)?.contains(AccessMask::EXECUTE));
         }
@@ -300,9 +315,15 @@ impl Inode {
 
     /// The folder above this one. None for the top of the share.
     pub async fn parent(&self, caller: &mut Caller<'_>) -> Result<Option<Inode>> {
+        self.parent_in(caller, &self.share).await
+    }
+
+    /// The folder above this one in a view of the share, which may reach above the user's home.
+    #[doc(hidden)]
+    pub async fn parent_in(&self, caller: &mut Caller<'_>, view: &Arc<Share>) -> Result<Option<Inode>> {
         self.require(caller, AccessMask::EXECUTE).await?;
-        let Some(path) = self.path().parent().filter(|_| !self.share.is_top(&self.path())) else { return Ok(None) };
-        self.share.find_inode(caller, move |share| share.volume.open_exact(&path)).await.map(Some)
+        let Some(path) = self.path().parent().filter(|_| !view.is_top(&self.path())) else { return Ok(None) };
+        view.find_inode(caller, move |share| share.volume.open_exact(&path)).await.map(Some)
     }
 
     /// The names in this folder, in no order.

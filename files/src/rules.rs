@@ -13,7 +13,7 @@ use ipnet::IpNet;
 use lease::ShareId;
 use storage::{HostView, Name, Pattern, SnapshotFolder};
 
-pub use self::export::ExportOptions;
+pub use self::export::{ExportOptions, NfsSecurity, UnknownSecurity};
 pub use self::origin::{Origin, Protocol};
 pub use self::unix::{Permissions, UnixRules};
 use crate::config::ShareConfig;
@@ -62,6 +62,9 @@ pub struct ShareSpec {
     pub nfs_options: BTreeMap<IpNet, ExportOptions>,
     /// Root of an NFS client acts as `nobody`.
     pub nfs_root_squash: bool,
+    /// The least protection that an NFS request needs.
+    #[doc(hidden)]
+    pub nfs_security: NfsSecurity,
     /// NFS clients get delegations.
     pub nfs_delegations: bool,
     /// The folder with the snapshots of its volume. None means those of CephFS.
@@ -158,6 +161,7 @@ impl From<ShareConfig> for ShareSpec {
             nfs: Vec::new(),
             nfs_options: BTreeMap::new(),
             nfs_root_squash: true,
+            nfs_security: NfsSecurity::Sys,
             nfs_delegations: true,
             snapshots: None,
             schedule_problem: None,

@@ -1,6 +1,7 @@
 //! A share that is served: its settings, its files, and the one way in which work reaches them.
 
 mod folders;
+mod homes;
 mod space;
 mod version;
 mod view;
@@ -140,7 +141,7 @@ impl Share {
 
     /// True if nobody may.
     pub(crate) fn is_read_only(&self) -> bool {
-        self.config().read_only || self.is_removed() || self.volume.is_read_only()
+        self.config().read_only || self.view.is_above_homes || self.is_removed() || self.volume.is_read_only()
     }
 
     /// The counters of its requests.

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use crate::client::ClientId;
 use crate::connection::Peer;
 use crate::handle::FileHandle;
-use crate::onc::{AUTH_NONE, AUTH_SYS};
+use crate::onc::{AUTH_NONE, AUTH_SYS, RPCSEC_GSS};
 use crate::op::CallbackOp;
 use crate::session::SessionId;
 use crate::state::StateId;
@@ -41,8 +41,8 @@ impl Program {
                     let gids = from.list(16, Reader::u32)?;
                     gids.iter().fold(body.count(gids.len()), |body, gid| body.u32(*gid));
                 }
-                // RPCSEC_GSS.
-                6 => return from.u32().and_then(|_| from.bytes(1024)).and_then(|_| from.bytes(1024)).map(|_| None),
+                // Linux offers AUTH_SYS even on a mount with Kerberos, and refuses RPCSEC_GSS.
+                RPCSEC_GSS => return from.u32().and_then(|_| from.bytes(1024)).and_then(|_| from.bytes(1024)).map(|_| None),
                 _ => return Err(Status::BADXDR),
             }
             credential.u32(flavor).bytes(&body);
@@ -144,7 +144,7 @@ impl BackChannel {
                 out.flag(false).bytes(&file.encode())
             }
             Callback::NotifyLock(file, client, owner) => {
-                out.u32(CallbackOp::NotifyLock.code()).bytes(&file.encode()).u64(client.0).bytes(owner)
+                out.u32(CallbackOp::NotifyLock.code()).bytes(&file.encode()).u64(client.number).bytes(owner)
             }
         };
         let Some(reply) = peer.call(xid, out, ANSWER_WITHIN).await else {

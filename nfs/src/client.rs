@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use files::budget::Charged;
-use files::{Error, Origin, Service, SessionTraffic};
+use files::{Error, KerberosUser, Origin, Service, SessionTraffic};
 use futures::{StreamExt, TryStreamExt, stream};
 use lease::{ByteRange, ConnectionId, CreateGuid, NfsClient, NfsOwner, NfsOwnerId, Rejection, SessionId};
 use parking_lot::Mutex;
@@ -24,43 +24,63 @@ use crate::status::Result;
 /// The opens that a node takes over at a time. The log carries them in one batch.
 const TAKEN_AT_ONCE: usize = 128;
 
-/// A clientid4: 40 bits of hash of the client's name and the server's address, 16 bits of hash of its verifier, and a counter.
+/// The bit of an id's counter that tells every node that a Kerberos client has SP4_MACH_CRED.
+const MACHINE_CREDENTIAL: u64 = 0x80;
+/// The users that `tenure session list` shows for one client.
+const LISTED_USERS_MAX: usize = 16;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct ClientId(pub(crate) u64);
+pub(crate) struct ClientId {
+    /// The [namespace](crate::credential::Proof::namespace) of the client's principal. The server
+    /// takes this part from a request's credential, so nobody else can name the client on any node.
+    pub(crate) namespace: u64,
+    /// A clientid4: 40 bits of hash of the client's name and the server's address, 16 bits of hash of its verifier, and a counter.
+    pub(crate) number: u64,
+}
 
 impl ClientId {
     /// Each address is a server of its own, because addresses move one by one.
-    pub(crate) fn new(name: &[u8], server: IpAddr, verifier: u64) -> ClientId {
+    pub(crate) fn new(namespace: u64, name: &[u8], server: IpAddr, verifier: u64) -> ClientId {
         let name = xxh3_64(&[name, server.to_string().as_bytes()].concat());
-        ClientId(name & !0xff_ffff | xxh3_64(&verifier.to_be_bytes()) & 0xff_ff00)
+        ClientId { namespace, number: name & !0xff_ffff | xxh3_64(&verifier.to_be_bytes()) & 0xff_ff00 }
+    }
+
+    /// This id with each counter that a new client can get.
+    pub(crate) fn with_counters(self, has_machine_credential: bool) -> impl Iterator<Item = ClientId> {
+        let first = self.number | if has_machine_credential { MACHINE_CREDENTIAL } else { 0 };
+        (0..MACHINE_CREDENTIAL).map(move |counter| ClientId { number: first | counter, ..self })
+    }
+
+    pub(crate) fn has_machine_credential(self) -> bool {
+        self.namespace != 0 && self.number & MACHINE_CREDENTIAL != 0
     }
 
     /// The ids that a client of this name can have, before and after restarts.
     pub(crate) fn of_same_name(self) -> std::ops::RangeInclusive<ClientId> {
-        ClientId(self.0 & !0xff_ffff)..=ClientId(self.0 | 0xff_ffff)
+        ClientId { number: self.number & !0xff_ffff, ..self }..=ClientId { number: self.number | 0xff_ffff, ..self }
     }
 
     /// Builds a session id. The first half is the client id, so the node can find a client's
     /// sessions.
     pub(crate) fn session_id(self, own: u64) -> session::SessionId {
-        (u128::from(self.0) << 64 | u128::from(own)).to_be_bytes()
+        (u128::from(self.number) << 64 | u128::from(own)).to_be_bytes()
     }
 
     /// The part that changes when the client restarts.
     pub(crate) fn boot(self) -> [u8; 2] {
-        let [.., high, low, _] = self.0.to_be_bytes();
+        let [.., high, low, _] = self.number.to_be_bytes();
         [high, low]
     }
 
     /// The client's id in the table. It begins with "nfs", and stays when the client restarts.
     pub(crate) fn in_table(self) -> NfsClient {
-        NfsClient::from_u128(0x6e_6673 << 104 | u128::from(self.0 >> 24))
+        NfsClient::from_u128(0x6e_6673 << 104 | u128::from(self.namespace) << 40 | u128::from(self.number >> 24))
     }
 
     /// The name of an open in the table: the client's name, the stateid, and a number that tells the opens of one stateid apart.
     pub(crate) fn name_of_open(self, state: &Other, part: u8) -> CreateGuid {
         let mut name = [part; 16];
-        name[..5].copy_from_slice(&self.0.to_be_bytes()[..5]);
+        name[..5].copy_from_slice(&self.number.to_be_bytes()[..5]);
         name[5..15].copy_from_slice(&state[1..11]);
         CreateGuid::from_bytes(name)
     }
@@ -114,6 +134,8 @@ pub(crate) struct Client {
     pub(crate) minor_version: AtomicU32,
     pub(crate) traffic: SessionTraffic,
     renewed: Mutex<Instant>,
+    /// The users who have sent requests with Kerberos. Each lasts as long as a context or an open.
+    users: Mutex<Vec<Weak<KerberosUser>>>,
     /// The machine that is charged for this client's state.
     pub(crate) machine: Arc<files::budget::Client>,
     _charged: Vec<Charged>,
@@ -143,6 +165,7 @@ impl Client {
             minor_version: 1.into(),
             traffic: SessionTraffic::default(),
             renewed: since.into(),
+            users: Mutex::default(),
             machine,
             _charged: charged,
         })
@@ -154,6 +177,23 @@ impl Client {
 
     pub(crate) fn address(&self) -> IpAddr {
         self.principal().address
+    }
+
+    pub(crate) fn note_user(&self, user: &Arc<KerberosUser>) {
+        let mut users = self.users.lock();
+        if users.iter().all(|known| known.as_ptr() != Arc::as_ptr(user)) {
+            users.retain(|known| known.upgrade().is_some_and(|known| known.sid != user.sid));
+            users.insert(0, Arc::downgrade(user));
+            users.truncate(LISTED_USERS_MAX);
+        }
+    }
+
+    /// The users in `tenure session list`: the proven people, or else the machine.
+    pub(crate) fn listed_users(&self) -> String {
+        let users: Vec<_> = self.users.lock().iter().filter_map(Weak::upgrade).collect();
+        let mut names: Vec<&str> = users.iter().filter(|user| !user.is_machine()).map(|user| &*user.name).collect();
+        names.sort_unstable();
+        if names.is_empty() { format!("nfs:{}", self.address()) } else { names.join(",") }
     }
 
     /// Returns the former address.

@@ -11,110 +11,51 @@ mod names;
 mod opens;
 mod places;
 mod ranges;
+mod security;
 mod setup;
+mod waiter;
 mod xattrs;
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use files::budget::{Kept, Memory};
-use files::{Audited, Caller, Departure, NoRoom, Origin, SessionTraffic, Waiter, waits};
+use files::{Caller, Departure, waits};
 use identity::Token;
-use lease::{CreateGuid, Delegation, FileKey, NfsRequest, OpenId};
+use lease::NfsRequest;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::data::FILE_SYNC;
 use self::delegations::Wish;
 pub(crate) use self::listed_names::Listings;
 use self::places::Current;
+use self::security::Purpose;
+use self::waiter::Patience;
 use crate::client::Client;
 use crate::connection::Peer;
+use crate::credential::Credential;
 use crate::decode::{Claim, Head, OnFile, Operation, Sequence};
-use crate::delegation::{Delegated, Stage};
+use crate::gss;
 use crate::life::Life;
-use crate::onc::{self, Call, Credential, HEAD_BYTES};
+use crate::onc::{self, HEAD_BYTES};
 use crate::op::Op;
 use crate::repeats;
 use crate::session::{Session, SessionId, Turn};
-use crate::state::Part;
 use crate::status::{Result, Status};
 use crate::xdr::{Reader, Writer};
 
 /// How long a request waits for other clients to answer a break or a recall. Then its client gets DELAY and repeats it, so that the slot is free meanwhile.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// The server's side of one operation while the file service carries it out.
-#[derive(Debug)]
-struct Patience {
-    peer: Arc<Peer>,
-    cancel: CancellationToken,
-    departure: Departure,
-    audited: Vec<Audited>,
-    no_room: Option<NoRoom>,
-    client: Arc<Client>,
-    request: Option<NfsRequest>,
-    /// None once the table has granted it.
-    wish: Option<Wish>,
-    /// The table may have an open that the node does not know. A new session reads all opens anew.
-    needs_new_session: AtomicBool,
-}
-
-impl Waiter for Patience {
-    fn disconnect(&self) {
-        self.needs_new_session.store(true, Ordering::Relaxed);
-    }
-
-    fn origin(&self) -> Option<&Origin> {
-        Some(&self.peer.origin)
-    }
-
-    fn traffic(&self) -> Option<&SessionTraffic> {
-        Some(&self.client.traffic)
-    }
-
-    fn cancellation(&self) -> CancellationToken {
-        self.cancel.clone()
-    }
-
-    fn departure(&self) -> Option<&Departure> {
-        Some(&self.departure)
-    }
-
-    /// The operation finishes during a drain, because a repeat would not set the new attributes.
-    fn note_made(&mut self) {
-        self.departure.of_address = CancellationToken::new();
-    }
-
-    fn nfs_request(&self) -> Option<NfsRequest> {
-        self.request
-    }
-
-    fn wanted_delegation(&self) -> Option<(CreateGuid, Delegation)> {
-        self.wish.map(|wish| (self.client.id.name_of_open(&wish.other, 0), wish.kind))
-    }
-
-    fn note_delegated(&mut self, file: FileKey, open: OpenId) {
-        let Some(Wish { other, kind, access, share }) = self.wish.take() else { return };
-        let part = Part { other, access, share, ..Part::unused(open) };
-        self.client.states.lock().delegations.add(Delegated { file, kind, stage: Stage::Granted, part, told_by: None });
-    }
-
-    fn note_no_room(&mut self, cause: NoRoom) {
-        self.no_room = Some(cause);
-    }
-
-    fn note_audited(&mut self, audited: Audited) {
-        self.audited.push(audited);
-    }
-}
-
 #[derive(Debug)]
 struct Compound {
     life: Arc<Life>,
     peer: Arc<Peer>,
-    credential: Credential,
+    credential: Arc<Credential>,
+    /// The purpose of the running PUTFH.
+    purpose: Purpose,
     /// The session and the request's place in it.
     session: Option<(Arc<Session>, Sequence)>,
     minor_version: u32,
@@ -131,21 +72,31 @@ struct Compound {
     memory: Option<Memory>,
 }
 
-/// Returns the reply, with room for its record mark, and the memory that counts until it is sent. `length` is that of the whole request.
+/// The arguments of a COMPOUND, in plain text.
+#[derive(Debug)]
+pub(crate) struct Arguments {
+    pub(crate) xid: u32,
+    pub(crate) from: Reader,
+    /// The length of the whole request.
+    pub(crate) length: usize,
+}
+
+/// Returns the reply, with room for its record mark, and the memory that counts until it is sent.
 pub(crate) async fn run(
     life: Arc<Life>,
     peer: Arc<Peer>,
-    call: Call,
-    (mut from, length): (Reader, usize),
+    credential: Credential,
+    Arguments { xid, mut from, length }: Arguments,
 ) -> (Vec<u8>, Option<Memory>) {
-    let Ok(head) = Head::decode(&mut from) else { return (onc::garbage(call.xid), None) };
+    let Ok(head) = Head::decode(&mut from) else { return (onc::garbage(xid), None) };
     let (begun, cancel) = (Instant::now(), peer.hurry.child_token());
-    let (credential, out) = (call.credential, onc::success(call.xid));
+    let (credential, out) = (Arc::new(credential), onc::success(xid));
     let (minor_version, (session, wish, repeated, current, saved, memory)) = (head.minor_version, Default::default());
     let mut compound = Compound {
         life,
         peer,
         credential,
+        purpose: Purpose::default(),
         session,
         minor_version,
         wish,
@@ -202,7 +153,12 @@ impl Compound {
                     }
                     turn => turn.map(|turn| is_uncached = turn != Turn::New),
                 },
-                Ok(operation) => self.run_one(op, operation, (index == 0, index + 1 == head.count)).await,
+                Ok(operation) => {
+                    if op == Op::PutFh {
+                        self.purpose = Purpose::of(from.clone());
+                    }
+                    self.run_one(op, operation, (index == 0, index + 1 == head.count)).await
+                }
                 Err(status) => Err(status),
             };
             status = done.and_then(|()| self.check_length(0)).err().unwrap_or(Status::OK);
@@ -223,22 +179,30 @@ impl Compound {
     fn check_length(&self, further: usize) -> Result<()> {
         let Some((session, request)) = &self.session else { return Ok(()) };
         let length = self.out.len() - 4 + further;
-        Status::REP_TOO_BIG.when(length > session.limits.reply_bytes as usize)?;
+        Status::REP_TOO_BIG.when(length + self.overhead() > session.limits.reply_bytes as usize)?;
         Status::REP_TOO_BIG_TO_CACHE.when(request.cache && length > session.limits.cached_bytes as usize)
     }
 
     /// The bytes that the reply may still grow by.
     fn room(&self) -> usize {
-        self.session.as_ref().map_or(0, |(session, _)| (session.limits.reply_bytes as usize).saturating_sub(self.out.len()))
+        self.session
+            .as_ref()
+            .map_or(0, |(session, _)| (session.limits.reply_bytes as usize).saturating_sub(self.out.len() + self.overhead()))
+    }
+
+    /// The bytes that the protection of the reply may add.
+    fn overhead(&self) -> usize {
+        self.credential.user().map_or(0, |_| gss::OVERHEAD_BYTES)
     }
 
     fn sequence(&mut self, request: Sequence, head: &Head, length: usize) -> Result<Turn> {
         let session = self.session_named(&request.session)?;
         Status::TOO_MANY_OPS.when(head.count > session.limits.operations)?;
         Status::REQ_TOO_BIG.when(length > session.limits.request_bytes as usize)?;
-        let (turn, highest) = (session.slots.begin(request)?, session.limits.slots - 1);
+        let (turn, highest) = (session.slots.begin(request, self.credential.proof())?, session.limits.slots - 1);
         session.client.renew();
         session.client.minor_version.store(head.minor_version, Ordering::Relaxed);
+        self.credential.user().inspect(|user| session.client.note_user(user));
         self.bind(session.id);
         self.out.fixed(&session.id).u32(request.number).u32(request.slot).u32(highest).u32(highest);
         self.out.u32(session.back.flags() | session.client.states.lock().flags());
@@ -253,9 +217,11 @@ impl Compound {
     }
 
     /// Finds a session. Its id is random, so a new connection that knows it is the client's.
+    /// A Kerberos client has to prove that too.
     fn session_named(&self, id: &SessionId) -> Result<Arc<Session>> {
         let session = self.life.sessions.lock().get(id).cloned().ok_or(Status::BADSESSION)?;
         if !self.peer.sessions.lock().contains(id) {
+            Status::CONN_NOT_BOUND_TO_SESSION.when(!self.may_join(&session.client))?;
             self.life.follow(&session.client, self.peer.client.ip());
         }
         Ok(session)
@@ -286,15 +252,11 @@ impl Compound {
         let request = self.identify(&client, &operation).await?;
         let charged = request.map(|_| client.machine.charge(Kept::NfsChange)).transpose()?;
         self.wish = export.as_ref().and_then(|export| self.begin_wish(&operation, &export.share));
-        let (peer, cancel, wish) = (Arc::clone(&self.peer), self.cancel.clone(), self.wish);
-        let departure = Departure { of_address: peer.hurry.clone(), of_client: client.has_left.clone() };
-        let (audited, no_room, needs_new_session) = Default::default();
-        let mut waiter =
-            Patience { peer, cancel, departure, audited, no_room, client: Arc::clone(&client), request, wish, needs_new_session };
+        let (mut waiter, allowed) = (self.waiter_for(&client, request), self.check_sender(op, &operation));
         let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
         let mut done = match operation {
             Operation::Sequence(_) => Err(Status::SEQUENCE_POS),
-            _ if export.as_ref().is_some_and(|export| !export.admits(op)) => Err(Status::ACCESS),
+            _ if allowed.is_err() => allowed,
             Operation::Place(place) => Box::pin(self.at_place(caller, place)).await,
             Operation::File(operation) => Box::pin(self.on_file(caller, op, operation)).await,
             Operation::FreeStateId(id) => self.free_state(id).await,
@@ -303,6 +265,7 @@ impl Compound {
             Operation::ReclaimComplete { .. } => {
                 Status::COMPLETE_ALREADY.when(client.has_completed_reclaim.swap(true, Ordering::Relaxed))
             }
+            Operation::BackChannelControl(_) if !self.manages(&client) => Err(Status::WRONG_CRED),
             Operation::BackChannelControl(program) => {
                 self.session.as_ref().map(|(session, _)| session.back.set_program(program)).ok_or(Status::OP_NOT_IN_SESSION)
             }
@@ -339,11 +302,19 @@ impl Compound {
         Status::DELAY.when(status == Status::BADSESSION).and(done)
     }
 
+    fn waiter_for(&self, client: &Arc<Client>, request: Option<NfsRequest>) -> Patience {
+        let (peer, cancel, wish) = (Arc::clone(&self.peer), self.cancel.clone(), self.wish);
+        let departure = Departure { of_address: peer.hurry.clone(), of_client: client.has_left.clone() };
+        let (audited, no_room, needs_new_session) = Default::default();
+        let (client, credential) = (Arc::clone(client), Arc::clone(&self.credential));
+        Patience { peer, cancel, departure, audited, no_room, client, credential, request, wish, needs_new_session }
+    }
+
     /// The name under which the table is to remember an operation. Notes whether another node has begun or made its change.
     async fn identify(&mut self, client: &Client, operation: &Operation) -> Result<Option<NfsRequest>> {
         self.repeated = None;
         let handles = self.current.as_ref().map(|current| (self.saved.as_ref().map(|saved| saved.handle), current.handle));
-        let request = handles.and_then(|handles| repeats::request_of(client.id, operation, handles));
+        let request = handles.and_then(|handles| repeats::request_of(client.id, &self.credential, operation, handles));
         let Some(request) = request.filter(|_| self.life.service.has_delegations()) else { return Ok(None) };
         if client.repeats.lock().may_be_repeated(request, &client.machine)? {
             self.repeated = Box::pin(self.life.service.change_for(request)).await?.map(|_| request);

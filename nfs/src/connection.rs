@@ -16,9 +16,10 @@ use tokio::sync::{Mutex, Semaphore, oneshot};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::compound;
+use crate::gss::TOKEN_BYTES_MAX;
 use crate::life::Life;
 use crate::onc::{self, Call};
+use crate::request::Request;
 use crate::session::{RECORD_BYTES_MAX, SLOTS_MAX, SessionId};
 use crate::xdr::{Reader, Writer, word};
 
@@ -53,9 +54,13 @@ impl Peer {
         Peer { client, server, origin, memory, hurry, sessions, write, calls }
     }
 
+    fn is_exported(&self, life: &Life) -> bool {
+        life.service.shares.iter().any(|slot| slot.config().exports_to(self.client.ip()))
+    }
+
     /// Says why the server must not talk to this client at all.
     fn refusal(&self, life: &Life) -> Option<&'static str> {
-        if !life.service.shares.iter().any(|slot| slot.config().exports_to(self.client.ip())) {
+        if !self.is_exported(life) {
             return Some("no share has its network in the key nfs");
         }
         (life.config.privileged_port && self.client.port() >= 1024)
@@ -122,11 +127,15 @@ async fn answer_all(
 ) -> io::Result<()> {
     // Each operation checks the address again, for its own share.
     let refusal = peer.refusal(life);
-    if let Some(why) = refusal {
-        tracing::info!(client = %peer.client, "refusing an NFS client: {why}");
+    // rpc.gssd shows a ticket on a connection of its own, from a port that needs no privilege.
+    let may_log_on = peer.is_exported(life) && life.kerberos_domain().is_some();
+    let log = |why: &str| tracing::info!(client = %peer.client, "refusing an NFS client: {why}");
+    if let Some(why) = refusal.filter(|_| !may_log_on) {
+        log(why);
     }
+    let of_stranger = STRANGER_BYTES_MAX + if may_log_on { TOKEN_BYTES_MAX } else { 0 };
     let (most, silence_max) =
-        if refusal.is_some() { (STRANGER_BYTES_MAX, PATIENCE) } else { (RECORD_BYTES_MAX as usize, life.config.lease_time * 2) };
+        if refusal.is_some() { (of_stranger, PATIENCE) } else { (RECORD_BYTES_MAX as usize, life.config.lease_time * 2) };
     loop {
         let turn = Arc::clone(under_way).acquire_owned().await.map_err(io::Error::other)?;
         let mark = timeout(silence_max, read.read_u32()).await??;
@@ -139,17 +148,20 @@ async fn answer_all(
             continue;
         }
         let call = Call::decode(&mut reader).ok_or(io::ErrorKind::InvalidData)?;
-        if let (Ok(call), Some(why)) = (&call, refusal) {
+        if let (Ok(call), Some(why)) = (&call, refusal)
+            && !(call.is_null && may_log_on)
+        {
+            if may_log_on {
+                log(why);
+            }
             send(write, onc::refusal(call.xid)).await?;
             return Err(io::Error::other(why));
         }
+        let request = call.map_or_else(|reply| Ok(Request::Answered(reply)), |call| Request::check(life, call))?;
         let (write, life, peer, stop) = (Arc::clone(write), Arc::clone(life), Arc::clone(peer), stop.clone());
         // The task outlives the connection, so that the client finds the reply in its slot.
         tokio::spawn(async move {
-            let (reply, of_reply) = match call {
-                Ok(call) => Box::pin(compound::run(life, peer, call, (reader, length))).await,
-                Err(reply) => (reply, None),
-            };
+            let (reply, of_reply) = request.answer(life, peer, reader, length).await;
             // A long reply has its own memory charge, which replaces the request's.
             let memory = of_reply.unwrap_or(memory);
             if send(&write, reply).await.is_err() {

@@ -59,11 +59,19 @@ pub(crate) struct Sequence {
 
 #[derive(Debug)]
 pub(crate) enum Setup {
-    ExchangeId { verifier: u64, owner: Bytes, flags: u32 },
+    ExchangeId { verifier: u64, owner: Bytes, flags: u32, protection: Option<StateProtection> },
     CreateSession { client: u64, number: u32, flags: u32, fore: Channel, back: Channel, program: Program },
     BindConnection { session: SessionId, direction: u32 },
     DestroySession(SessionId),
     DestroyClient(u64),
+}
+
+/// The operations of SP4_MACH_CRED, as bits: those that need the machine's credential, and those
+/// for which that credential may replace a user's.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct StateProtection {
+    pub(crate) enforced: u128,
+    pub(crate) allowed: u128,
 }
 
 /// The operations that also work on the folder of all shares.
@@ -216,14 +224,13 @@ impl Setup {
             }
             Op::ExchangeId => {
                 let (verifier, owner, flags) = (from.u64()?, from.bytes(OPAQUE_MAX)?, from.u32()?);
-                // The protection of state needs Kerberos.
-                match from.u32()? {
-                    0 => {}
-                    1 => return Err(Status::INVAL),
+                let protection = match from.u32()? {
+                    0 => None,
+                    1 => Some(StateProtection { enforced: from.bitmap()?, allowed: from.bitmap()? }),
                     _ => return Err(Status::ENCR_ALG_UNSUPP),
-                }
+                };
                 from.list(1, |from| Ok((from.bytes(OPAQUE_MAX)?, from.bytes(OPAQUE_MAX)?, from.fixed::<12>()?)))?;
-                Setup::ExchangeId { verifier, owner, flags }
+                Setup::ExchangeId { verifier, owner, flags, protection }
             }
             Op::CreateSession => {
                 let (client, number, flags) = (from.u64()?, from.u32()?, from.u32()?);

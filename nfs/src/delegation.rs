@@ -8,8 +8,8 @@ use files::posix::InodeAttributes;
 use identity::Token;
 use lease::{Delegation, FileKey, OpenId};
 
+use crate::credential::Credential;
 use crate::decode::Sequence;
-use crate::onc::Credential;
 use crate::state::{Other, Part, StateId};
 use crate::status::{Result, Status};
 
@@ -23,7 +23,7 @@ pub(crate) const USERS_MAX: usize = 16;
 #[derive(Debug, Clone)]
 pub(crate) struct CachedUser {
     pub(crate) share: u64,
-    pub(crate) credential: Credential,
+    pub(crate) credential: Arc<Credential>,
     /// The accounts and groups that the credential stood for then.
     pub(crate) token: Arc<Token>,
 }
@@ -81,10 +81,10 @@ impl Delegations {
         self.all.is_empty()
     }
 
-    pub(crate) fn note_user(&mut self, share: u64, credential: &Credential, token: &Arc<Token>) {
+    pub(crate) fn note_user(&mut self, share: u64, credential: &Arc<Credential>, token: &Arc<Token>) {
         let is_known = |user: &CachedUser| user.share == share && user.credential == *credential;
         if !self.is_empty() && self.users.len() < USERS_MAX && !self.users.iter().any(is_known) {
-            self.users.push(CachedUser { share, credential: credential.clone(), token: Arc::clone(token) });
+            self.users.push(CachedUser { share, credential: Arc::clone(credential), token: Arc::clone(token) });
         }
     }
 

@@ -1,8 +1,9 @@
-//! The server of a node for NFS 4.1 and 4.2 (RFC 8881, RFC 7862), over TCP with AUTH_SYS. It is a second front end on the file service.
+//! The server of a node for NFS 4.1 and 4.2 (RFC 8881, RFC 7862), over TCP with AUTH_SYS or Kerberos. It is a second front end on the file service.
 //!
 //! | state | where it is | after a failover |
 //! | --- | --- | --- |
 //! | sessions and their reply caches | the node's memory | the client gets BADSESSION, and makes a new session |
+//! | Kerberos contexts | the node's memory | the client shows each user's ticket again |
 //! | opens, locks and delegations | the lease table | the next node takes them over when the client makes that session |
 //! | changes of names whose reply may be lost | the lease table | the next node answers the repeated request with success |
 //! | the file behind a handle | the share | any node finds it by its id |
@@ -14,9 +15,11 @@ mod callback;
 mod client;
 mod compound;
 mod connection;
+mod credential;
 mod decode;
 mod delegation;
 mod demo;
+mod gss;
 mod handle;
 mod life;
 mod lock_wait;
@@ -24,6 +27,7 @@ mod onc;
 mod op;
 mod recall;
 mod repeats;
+mod request;
 mod roaming;
 mod server;
 mod session;
@@ -32,6 +36,8 @@ mod status;
 mod xdr;
 
 pub use demo::DemoClient;
+#[doc(hidden)]
+pub use gss::fuzz::fuzz_gss;
 pub use server::{Clients, Config, NfsServer};
 
 /// The fuzz target: decodes a record as the server does. Returns the number of valid operations.
@@ -39,8 +45,12 @@ pub use server::{Clients, Config, NfsServer};
 pub fn fuzz(record: &[u8]) -> usize {
     let mut reader = xdr::Reader::new(bytes::Bytes::copy_from_slice(record));
     let Some(Ok(_)) = onc::Call::decode(&mut reader) else { return 0 };
-    let Ok(head) = decode::Head::decode(&mut reader) else { return 0 };
-    (0..head.count).map_while(|_| decode::Operation::decode(op::Op::of(reader.u32().ok()?, 2), &mut reader).ok()).count()
+    count_operations(&mut reader)
+}
+
+fn count_operations(reader: &mut xdr::Reader) -> usize {
+    let Ok(head) = decode::Head::decode(reader) else { return 0 };
+    (0..head.count).map_while(|_| decode::Operation::decode(op::Op::of(reader.u32().ok()?, 2), reader).ok()).count()
 }
 
 #[cfg(test)]
@@ -54,6 +64,16 @@ mod tests {
         for input in random(&corpus, 5000) {
             let _shown = Shown(&input);
             super::fuzz(&input);
+        }
+    }
+
+    #[test]
+    fn rpcsec_gss_takes_the_corpus_and_survives_input_like_it() {
+        let corpus = corpus("gss");
+        assert!(corpus.iter().all(|calls| super::fuzz_gss(calls) > 0) && !corpus.is_empty());
+        for input in random(&corpus, 300) {
+            let _shown = Shown(&input);
+            super::fuzz_gss(&input);
         }
     }
 }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use files::{Caller, Error, Service, Share, ShareSpec, SilentWaiter, Waiter};
 use futures::{StreamExt, stream};
+use identity::domain::Domain;
 use identity::{Accounts, Token};
 use lease::{OpenId, Rejection, VolumeId};
 use parking_lot::Mutex;
@@ -16,7 +17,9 @@ use tokio_util::sync::CancellationToken;
 use crate::callback::Callback;
 use crate::client::{Client, ClientId};
 use crate::compound::Listings;
+use crate::credential::Credential;
 use crate::decode::Sequence;
+use crate::gss::Contexts;
 use crate::recall::Listener;
 use crate::server::Config;
 use crate::session::{Session, SessionId};
@@ -34,6 +37,9 @@ const CLOSED_AT_ONCE: usize = 128;
 pub(crate) struct Life {
     pub(crate) service: Arc<Service>,
     pub(crate) config: Arc<Config>,
+    /// The domain in the node's file. The catalog's domain goes first.
+    domain: Option<Domain>,
+    pub(crate) contexts: Contexts,
     pub(crate) clients: Mutex<BTreeMap<ClientId, Arc<Client>>>,
     pub(crate) sessions: Mutex<BTreeMap<SessionId, Arc<Session>>>,
     /// The write verifier of each volume. A client sends its uncommitted writes again when it sees another.
@@ -46,10 +52,10 @@ pub(crate) struct Life {
 }
 
 impl Life {
-    pub(crate) fn new(service: Arc<Service>, config: Arc<Config>, ended: CancellationToken) -> Arc<Life> {
-        let (clients, sessions, verifiers, listings) = Default::default();
+    pub(crate) fn new(service: Arc<Service>, config: Arc<Config>, domain: Option<Domain>, ended: CancellationToken) -> Arc<Life> {
+        let (contexts, clients, sessions, verifiers, listings) = Default::default();
         let shares = shares_of(&service).into();
-        let life = Arc::new(Life { service, config, clients, sessions, verifiers, listings, shares, ended });
+        let life = Arc::new(Life { service, config, domain, contexts, clients, sessions, verifiers, listings, shares, ended });
         life.service.listen_for_nfs(Box::new(Listener(Arc::downgrade(&life))));
         life
     }
@@ -64,8 +70,17 @@ impl Life {
         self.verifiers.lock().remove(&share.config().volume);
     }
 
-    pub(crate) fn accounts(&self) -> Accounts<'_> {
-        Accounts { names: &self.config.names, users: &self.config.users, domain: None }
+    /// A share as the sender of a request sees it.
+    pub(crate) fn view_for(&self, share: &Arc<Share>, sender: &Credential) -> Option<Arc<Share>> {
+        let user = sender.user().map(Arc::as_ref);
+        // The domain in the node's file gives no SIDs to the ids that AUTH_SYS claims.
+        let domain = user.and(self.domain.as_ref());
+        share.for_nfs(Accounts { names: &self.config.names, users: &self.config.users, domain }, user)
+    }
+
+    /// The domain whose tickets the server accepts now.
+    pub(crate) fn kerberos_domain(&self) -> Option<Domain> {
+        self.config.users.domain().or_else(|| self.domain.clone()).filter(|_| self.service.has_nfs_kerberos())
     }
 
     pub(crate) fn all_clients(&self) -> Vec<Arc<Client>> {
@@ -195,6 +210,14 @@ impl Life {
         let before = std::mem::replace(&mut *self.shares.lock(), now.clone());
         for client in self.all_clients() {
             self.close_unexported(&client).await;
+            // A mount below the share's new level cannot even close its files. The level of an
+            // adopted open is unknown, but a Kerberos client can close such an open as the machine.
+            let is_too_weak = |part: &Part| {
+                let [before, now] = [&before, &now].map(|shares| shares.get(&part.share).map(|share| share.nfs_security));
+                let had = part.opener.as_ref().map(|opener| opener.proof().security);
+                before.is_some() && now > before && now > had.or(before) && (had.is_some() || !client.id.has_machine_credential())
+            };
+            self.revoke(&client, is_too_weak).await;
             let is_outdated = |part: &&Part| before.get(&part.share) != now.get(&part.share);
             let outdated: Vec<Other> =
                 client.states.lock().delegations.iter().map(|held| &held.part).filter(is_outdated).map(|part| part.other).collect();
@@ -210,6 +233,7 @@ impl Life {
     pub(crate) async fn expire_clients(self: &Arc<Self>) {
         loop {
             tokio::time::sleep(SWEEP_EVERY).await;
+            self.contexts.sweep(self.kerberos_domain().is_some());
             for client in self.all_clients() {
                 self.sweep_delegations(&client);
                 client.waits.lock().cancel_forgotten();

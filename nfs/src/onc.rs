@@ -1,46 +1,47 @@
-//! The headers of ONC RPC (RFC 5531), and the credentials of AUTH_SYS.
+//! The headers of ONC RPC (RFC 5531).
 
 use identity::unix::NOBODY;
 
-use crate::status::Result;
+use crate::credential::Credential;
+use crate::gss::{Header, Procedure};
 use crate::xdr::{Reader, Writer};
 
 const PROGRAM: u32 = 100_003;
 const VERSION: u32 = 4;
 pub(crate) const AUTH_NONE: u32 = 0;
 pub(crate) const AUTH_SYS: u32 = 1;
-const AUTH_BYTES_MAX: usize = 400;
+pub(crate) const RPCSEC_GSS: u32 = 6;
+pub(crate) const AUTH_BYTES_MAX: usize = 400;
 /// The bytes before the results in a reply, with the record mark.
 pub(crate) const HEAD_BYTES: usize = 28;
 
-/// The ids that the client claims for its user.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Credential {
-    pub(crate) uid: u32,
-    /// The first is the primary group.
-    pub(crate) gids: Vec<u32>,
-}
-
-/// A call of COMPOUND.
+/// A call of COMPOUND, or a call of NULL with RPCSEC_GSS.
 #[derive(Debug)]
 pub(crate) struct Call {
     pub(crate) xid: u32,
-    pub(crate) credential: Credential,
+    pub(crate) is_null: bool,
+    pub(crate) auth: Auth,
 }
 
-impl Credential {
-    /// Reads an authsys_parms.
-    fn decode(reader: &mut Reader) -> Result<Credential> {
-        let (_stamp, _machine, uid, gid) = (reader.u32()?, reader.bytes(255)?, reader.u32()?, reader.u32()?);
-        // chown(2) takes the highest id for "no change", so a file of that user would stay root's.
-        let valid = |id| if id == u32::MAX { NOBODY } else { id };
-        Ok(Credential { uid: valid(uid), gids: [gid].into_iter().chain(reader.list(16, Reader::u32)?).map(valid).collect() })
-    }
+#[derive(Debug)]
+pub(crate) enum Auth {
+    Plain(Credential),
+    Gss(Header),
+}
+
+/// An auth_stat.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AuthError {
+    BadCredential = 1,
+    /// After this error and the next, a client makes a new context and repeats its call.
+    CredentialProblem = 13,
+    ContextProblem = 14,
 }
 
 impl Call {
     /// Reads the header. The error is the whole reply to any other call. None if the record is no call at all.
-    pub(crate) fn decode(reader: &mut Reader) -> Option<std::result::Result<Call, Vec<u8>>> {
+    pub(crate) fn decode(reader: &mut Reader) -> Option<Result<Call, Vec<u8>>> {
+        let record = reader.rest().clone();
         let mut word = || reader.u32().ok();
         let [xid, 0, rpc_version] = [word()?, word()?, word()?] else { return None };
         if rpc_version != 2 {
@@ -48,17 +49,20 @@ impl Call {
         }
         let (program, version, procedure, flavor) = (word()?, word()?, word()?, word()?);
         let mut body = Reader::new(reader.bytes(AUTH_BYTES_MAX).ok()?);
-        reader.u32().and_then(|_| reader.bytes(AUTH_BYTES_MAX)).ok()?;
-        let credential = match flavor {
-            AUTH_NONE => Some(Credential { uid: NOBODY, gids: vec![NOBODY] }),
-            AUTH_SYS => Credential::decode(&mut body).ok(),
+        let signed = record.slice(..record.len() - reader.rest().len());
+        let (verifier_flavor, verifier) = (reader.u32().ok()?, reader.bytes(AUTH_BYTES_MAX).ok()?);
+        let auth = match flavor {
+            AUTH_NONE => Some(Auth::Plain(Credential::Sys { uid: NOBODY, gids: vec![NOBODY] })),
+            AUTH_SYS => Credential::decode(&mut body).ok().map(Auth::Plain),
+            RPCSEC_GSS => Header::decode(&mut body, signed, (verifier_flavor == RPCSEC_GSS).then_some(verifier))
+                .filter(|header| header.procedure == Procedure::Data || procedure == 0)
+                .map(Auth::Gss),
             _ => None,
         };
-        // AUTH_ERROR with AUTH_BADCRED.
-        let Some(credential) = credential else { return Some(Err(reply(xid, &[1, 1, 1]))) };
+        let Some(auth) = auth else { return Some(Err(denied(xid, AuthError::BadCredential))) };
         Some(match (program, version, procedure) {
-            (PROGRAM, VERSION, 1) => Ok(Call { xid, credential }),
-            (PROGRAM, VERSION, 0) => Err(success(xid)),
+            (PROGRAM, VERSION, 0) if flavor != RPCSEC_GSS => Err(success(xid)),
+            (PROGRAM, VERSION, 0 | 1) => Ok(Call { xid, is_null: procedure == 0, auth }),
             // PROC_UNAVAIL, PROG_MISMATCH and PROG_UNAVAIL.
             (PROGRAM, VERSION, _) => Err(reply(xid, &[0, 0, 0, 3])),
             (PROGRAM, ..) => Err(reply(xid, &[0, 0, 0, 2, VERSION, VERSION])),
@@ -82,6 +86,11 @@ pub(crate) fn success(xid: u32) -> Vec<u8> {
 /// GARBAGE_ARGS.
 pub(crate) fn garbage(xid: u32) -> Vec<u8> {
     reply(xid, &[0, 0, 0, 4])
+}
+
+/// AUTH_ERROR.
+pub(crate) fn denied(xid: u32, error: AuthError) -> Vec<u8> {
+    reply(xid, &[1, 1, error as u32])
 }
 
 /// AUTH_TOOWEAK, which `mount` shows as "access denied by server".

@@ -120,10 +120,10 @@ impl Life {
     }
 
     async fn is_unchanged(&self, client: &Client, user: &CachedUser) -> bool {
-        let share = self.service.shares.with_id(user.share).and_then(|slot| slot.served_now()?.for_posix(self.accounts()));
+        let share = self.service.shares.with_id(user.share).and_then(|slot| self.view_for(&slot.served_now()?, &user.credential));
         let Some(share) = share else { return false };
-        let now = share.nfs_user_at(Some(client.address()), user.credential.uid, &user.credential.gids).await;
-        now.is_ok_and(|now| now == *user.token)
+        let now = user.credential.token_on(&share, client.address()).await;
+        now.is_ok_and(|now| now == user.token)
     }
 
     async fn ask_back(&self, client: &Arc<Client>, held: &Delegated, deadline: Option<tokio::time::Instant>) {

@@ -12,6 +12,7 @@ use lease::NfsRequest;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::client::ClientId;
+use crate::credential::Credential;
 use crate::decode::{OnFile, Operation, Sequence};
 use crate::handle::FileHandle;
 use crate::op::Op;
@@ -30,6 +31,7 @@ const EARLY_MAX: usize = 4096;
 /// The name under which the table remembers an operation. None if a second try of it gives the same result anyway.
 pub(crate) fn request_of(
     client: ClientId,
+    sender: &Credential,
     operation: &Operation,
     (saved, current): (Option<FileHandle>, FileHandle),
 ) -> Option<NfsRequest> {
@@ -50,7 +52,7 @@ pub(crate) fn request_of(
     for part in [head.count(names[0].len()).as_slice(), names[0], names[1]] {
         hash.update(part);
     }
-    Some(NfsRequest::new(client.in_table(), hash.digest()))
+    Some(NfsRequest::new(client.in_table(), sender.personal(hash.digest())))
 }
 
 /// The changes of one client at this node.
@@ -143,7 +145,8 @@ mod tests {
     #[test]
     fn only_the_first_answer_after_a_take_over_can_be_that_of_a_repeat() {
         let remove = |name: &'static str| {
-            request_of(ClientId(7), &Operation::File(OnFile::Remove(name.into())), (None, FileHandle::Root)).unwrap()
+            let (client, sender) = (ClientId { namespace: 0, number: 7 }, Credential::Sys { uid: 0, gids: vec![0] });
+            request_of(client, &sender, &Operation::File(OnFile::Remove(name.into())), (None, FileHandle::Root)).unwrap()
         };
         let sent_as = |slot| Sequence { session: [0; 16], number: 1, slot, cache: true };
         let machine = &Client::at([127, 0, 0, 1].into());

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use files::Service;
 use files::budget::{Client, Descriptors, Kept, host};
+use files::{NfsSecurity, Service};
 use identity::auth::{ServerNames, Users};
+use identity::domain::Domain;
 use lease::OpenId;
 use parking_lot::Mutex;
 use pool::Pool;
@@ -89,7 +90,9 @@ impl Port {
         let failure = is_wanted.then(|| self.open().err()).flatten();
         let warning = failure.map(|error| format!("the node cannot listen on {} for its NFS clients: {error}", self.address));
         for slot in life.service.shares.iter() {
-            slot.warn_of_nfs(warning.clone().filter(|_| !slot.config().nfs.is_empty()));
+            let lacks_domain = slot.config().nfs_security > NfsSecurity::Sys && life.kerberos_domain().is_none();
+            let of_domain = lacks_domain.then(|| "no NFS client can meet its nfs_security: run tenure domain join".to_owned());
+            slot.warn_of_nfs(warning.clone().or(of_domain).filter(|_| !slot.config().nfs.is_empty()));
         }
     }
 }
@@ -98,14 +101,30 @@ impl NfsServer {
     /// Listens, and serves clients while `service` has an incarnation.
     #[expect(clippy::unused_async, reason = "programs await it, and it needs the runtime")]
     pub async fn start(config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> io::Result<NfsServer> {
-        let server = NfsServer::closed(config, service, pool);
+        NfsServer::start_in(None, config, service, pool)
+    }
+
+    /// Like [`NfsServer::start`], with the domain in the node's file. Call it within the runtime.
+    #[doc(hidden)]
+    pub fn start_in(
+        domain: Option<Domain>,
+        config: Config,
+        service: watch::Receiver<Option<Arc<Service>>>,
+        pool: Arc<Pool>,
+    ) -> io::Result<NfsServer> {
+        let server = NfsServer::closed(domain, config, service, pool);
         server.clients.0.open().map(|()| server)
     }
 
     /// Starts a server that listens from the first export of a share on.
     #[doc(hidden)]
-    pub fn start_on_demand(config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> NfsServer {
-        let server = NfsServer::closed(config, service, pool);
+    pub fn start_on_demand(
+        domain: Option<Domain>,
+        config: Config,
+        service: watch::Receiver<Option<Arc<Service>>>,
+        pool: Arc<Pool>,
+    ) -> NfsServer {
+        let server = NfsServer::closed(domain, config, service, pool);
         let port = Arc::clone(&server.clients.0);
         tokio::spawn(port.stop.clone().run_until_cancelled_owned(async move {
             while !*port.is_open.lock() {
@@ -116,9 +135,14 @@ impl NfsServer {
         server
     }
 
-    fn closed(config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> NfsServer {
+    fn closed(
+        domain: Option<Domain>,
+        config: Config,
+        service: watch::Receiver<Option<Arc<Service>>>,
+        pool: Arc<Pool>,
+    ) -> NfsServer {
         let (address, stop, (present, lives)) = (config.listen, CancellationToken::new(), watch::channel(None));
-        tokio::spawn(stop.clone().run_until_cancelled_owned(live(Arc::new(config), service, present)));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(live(Arc::new(config), domain, service, present)));
         let port = Port { address, is_open: false.into(), lives, pool, stop: stop.clone() };
         NfsServer { clients: Clients(Arc::new(port)), _stop: stop.drop_guard() }
     }
@@ -129,10 +153,18 @@ impl NfsServer {
     }
 }
 
-async fn live(config: Arc<Config>, mut services: watch::Receiver<Option<Arc<Service>>>, present: watch::Sender<Option<Arc<Life>>>) {
+async fn live(
+    config: Arc<Config>,
+    domain: Option<Domain>,
+    mut services: watch::Receiver<Option<Arc<Service>>>,
+    present: watch::Sender<Option<Arc<Life>>>,
+) {
     loop {
         let ended = CancellationToken::new();
-        let life = services.borrow_and_update().clone().map(|service| Life::new(service, Arc::clone(&config), ended.clone()));
+        let life = services
+            .borrow_and_update()
+            .clone()
+            .map(|service| Life::new(service, Arc::clone(&config), domain.clone(), ended.clone()));
         present.send_replace(life.clone());
         let _ends_connections = ended.drop_guard();
         tokio::select! {
@@ -194,7 +226,7 @@ impl Clients {
         let entry = |client: Arc<crate::client::Client>| {
             Some(pb::SessionEntry {
                 id: client.session()?.get(),
-                user: format!("nfs:{}", client.address()),
+                user: client.listed_users(),
                 address: client.address().to_string(),
                 client: client.id.in_table().to_bytes().to_vec(),
                 shares: client.shares.lock().iter().filter_map(name).collect(),

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 
 use crate::callback::BackChannel;
 use crate::client::Client;
+use crate::credential::Proof;
 use crate::decode::Sequence;
 use crate::status::{Result, Status};
 use crate::xdr::{Reader, Writer};
@@ -83,6 +84,8 @@ pub(crate) struct Slots {
 struct Slot {
     /// Of its last request. None before the first.
     number: Option<u32>,
+    /// Only the same user at the same level gets the cached reply.
+    sender: Proof,
     is_busy: bool,
     reply: Option<Bytes>,
     /// The charge for the bytes of the cached reply beyond what the session has prepaid.
@@ -104,15 +107,16 @@ impl Slots {
         Ok(Slots { slots: Mutex::new((0..count).map(|_| Slot::default()).collect()), charged })
     }
 
-    pub(crate) fn begin(&self, request: Sequence) -> Result<Turn> {
+    pub(crate) fn begin(&self, request: Sequence, sender: Proof) -> Result<Turn> {
         let mut slots = self.slots.lock();
         let slot = slots.get_mut(request.slot as usize).ok_or(Status::BADSLOT)?;
         Status::DELAY.when(slot.is_busy)?;
         if slot.number == Some(request.number) {
+            Status::SEQ_FALSE_RETRY.when(slot.sender != sender)?;
             return Ok(Turn::Repeated(slot.reply.clone()));
         }
         Status::SEQ_MISORDERED.when(request.number != slot.number.unwrap_or(0).wrapping_add(1))?;
-        *slot = Slot { number: Some(request.number), is_busy: true, ..Slot::default() };
+        *slot = Slot { number: Some(request.number), sender, is_busy: true, ..Slot::default() };
         Ok(Turn::New)
     }
 
@@ -145,13 +149,13 @@ mod tests {
     fn a_repeated_request_gets_its_reply_and_is_not_carried_out_again() {
         let slots = Slots::new(2, &files::budget::Client::at([127, 0, 0, 1].into())).unwrap();
         let request = |slot, number| Sequence { session: [0; 16], number, slot, cache: true };
-        assert_eq!(slots.begin(request(2, 1)), Err(Status::BADSLOT));
-        assert_eq!(slots.begin(request(0, 0)), Err(Status::SEQ_MISORDERED));
-        assert_eq!(slots.begin(request(0, 1)), Ok(Turn::New));
-        assert_eq!(slots.begin(request(0, 1)), Err(Status::DELAY));
+        assert_eq!(slots.begin(request(2, 1), Proof::default()), Err(Status::BADSLOT));
+        assert_eq!(slots.begin(request(0, 0), Proof::default()), Err(Status::SEQ_MISORDERED));
+        assert_eq!(slots.begin(request(0, 1), Proof::default()), Ok(Turn::New));
+        assert_eq!(slots.begin(request(0, 1), Proof::default()), Err(Status::DELAY));
         slots.finish(0, Some(b"reply"));
-        assert_eq!(slots.begin(request(0, 1)), Ok(Turn::Repeated(Some("reply".into()))));
-        assert_eq!(slots.begin(request(0, 3)), Err(Status::SEQ_MISORDERED));
-        assert_eq!(slots.begin(request(0, 2)), Ok(Turn::New));
+        assert_eq!(slots.begin(request(0, 1), Proof::default()), Ok(Turn::Repeated(Some("reply".into()))));
+        assert_eq!(slots.begin(request(0, 3), Proof::default()), Err(Status::SEQ_MISORDERED));
+        assert_eq!(slots.begin(request(0, 2), Proof::default()), Ok(Turn::New));
     }
 }

@@ -19,6 +19,7 @@ use lease::{Delegation, FileKey, LastingOpen, OpenId};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::client::ClientId;
+use crate::credential::Credential;
 use crate::delegation::{Delegated, Delegations, Stage};
 use crate::status::{Result, Status};
 use crate::xdr::{Reader, Writer};
@@ -115,16 +116,18 @@ pub(crate) struct Part {
     pub(crate) share: u64,
     /// None until this node has used an open that it has taken over.
     pub(crate) open: Option<Arc<Open>>,
+    /// The sender of the OPEN. None if another node has made the open.
+    pub(crate) opener: Option<Arc<Credential>>,
 }
 
 impl Part {
     pub(crate) fn of(open: Arc<Open>, other: Other, (access, deny): (u32, u32)) -> Part {
-        Part { id: open.id, other, access, deny, share: open.share.config().share.get(), open: Some(open) }
+        Part { id: open.id, other, access, deny, share: open.share.config().share.get(), open: Some(open), opener: None }
     }
 
     /// An open of which the node knows only the id.
     pub(crate) fn unused(id: OpenId) -> Part {
-        Part { id, other: [0; 12], access: 0, deny: 0, share: 0, open: None }
+        Part { id, other: [0; 12], access: 0, deny: 0, share: 0, open: None, opener: None }
     }
 
     pub(crate) fn rights(access: u32) -> AccessMask {
@@ -213,12 +216,11 @@ impl States {
         let access = u32::from(rights.intersects(AccessMask::READ_DATA | AccessMask::EXECUTE))
             | u32::from(rights.contains(AccessMask::WRITE_DATA)) << 1;
         let part = Part {
-            id: open.id,
             other,
             access,
             deny: !u32::from(open.share.0) & (READ | WRITE),
             share: open.share_id.get(),
-            open: None,
+            ..Part::unused(open.id)
         };
         if open.is_delegation {
             other[0] = OF_DELEGATION;

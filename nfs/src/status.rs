@@ -38,6 +38,7 @@ statuses! {
     REP_TOO_BIG = 10_066, REP_TOO_BIG_TO_CACHE = 10_067, RETRY_UNCACHED_REP = 10_068, TOO_MANY_OPS = 10_070,
     OP_NOT_IN_SESSION = 10_071, CLIENTID_BUSY = 10_074, ENCR_ALG_UNSUPP = 10_079, NOT_ONLY_OP = 10_081, WRONG_TYPE = 10_083,
     ADMIN_REVOKED = 10_047, SEQ_FALSE_RETRY = 10_076, DELEG_REVOKED = 10_087,
+    WRONGSEC = 10_016, WRONG_CRED = 10_082,
     RECLAIM_BAD = 10_034, UNION_NOTSUPP = 10_090, NOXATTR = 10_095, XATTR2BIG = 10_096,
 }
 
@@ -69,7 +70,7 @@ impl Status {
     pub(crate) fn fault(self) -> Option<Fault> {
         match self {
             Status::OK => None,
-            Status::PERM | Status::ACCESS | Status::ROFS => Some(Fault::Denied),
+            Status::PERM | Status::ACCESS | Status::ROFS | Status::WRONGSEC | Status::WRONG_CRED => Some(Fault::Denied),
             Status::IO | Status::NOSPC => Some(Fault::Storage),
             _ => Some(Fault::Other),
         }

@@ -19,6 +19,11 @@ impl Reader {
         self.0.is_empty()
     }
 
+    /// The bytes that are yet to be read.
+    pub(crate) fn rest(&self) -> &Bytes {
+        &self.0
+    }
+
     pub(crate) fn u32(&mut self) -> Result<u32> {
         self.0.try_get_u32().map_err(|_| Status::BADXDR)
     }

@@ -17,7 +17,7 @@ from access import ways
 from access.ways import SNAPSHOT, TRUSTED, Way
 
 ROOT = Path(__file__).resolve().parents[3]
-REFUSALS = {"ACCESS_DENIED", "NETWORK_NAME_DELETED", "WRITE_PROTECTED", "NAME_NOT_FOUND", "PATH_NOT_FOUND", "ACCESS", "PERM", "ROFS", "NOENT", "STALE"}
+REFUSALS = {"ACCESS_DENIED", "NETWORK_NAME_DELETED", "WRITE_PROTECTED", "NAME_NOT_FOUND", "PATH_NOT_FOUND", "ACCESS", "PERM", "ROFS", "NOENT", "STALE", "WRONGSEC"}
 
 
 class Rule(NamedTuple):
@@ -51,6 +51,7 @@ RULES = [
     Rule(f"hosts={TRUSTED}/32"),
     Rule(f"nfs={TRUSTED}/32", protocols="nfs"),
     Rule(f"{EXPORTED}(ro)", forbids_reading=False, protocols="nfs"),
+    Rule("nfs_security=krb5", protocols="nfs"),
     Rule("read=bob", forbids_reading=False),
     Rule("write=alice", forbids_reading=False),
     Rule("deny_write=bob", forbids_reading=False),

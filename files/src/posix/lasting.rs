@@ -136,6 +136,12 @@ impl Service {
         self.near.as_ref().is_some_and(|near| near.rule_level() >= lease::MODES_SINCE)
     }
 
+    /// True once every node takes Kerberos. A client goes on using Kerberos after a failover.
+    #[doc(hidden)]
+    pub fn has_nfs_kerberos(&self) -> bool {
+        self.near.as_ref().is_some_and(|near| near.rule_level() >= lease::NFS_KERBEROS_SINCE)
+    }
+
     /// True once every node has the POSIX extensions of SMB. A client goes on using them after a
     /// failover.
     #[doc(hidden)]

@@ -58,6 +58,10 @@ impl Inode {
 
     /// Deletes a name in this folder, whichever entry has it. Of several clients that take one name, one succeeds.
     pub async fn remove_name(&self, caller: &mut Caller<'_>, name: &Name) -> Result<()> {
+        // A user's home is writable, but the name of that home is not the user's.
+        if self.share.is_above_homes() {
+            return Err(FileError::AccessDenied.into());
+        }
         let (mut folder, mut retry) = (self.clone(), Retry::new());
         loop {
             let entry = folder.look_for(caller, name).await?.ok_or(FileError::NotFound)?;

@@ -2,11 +2,45 @@
 
 use std::fmt;
 use std::net::IpAddr;
+use std::str::FromStr;
 
 use identity::unix::NOBODY;
 use ipnet::IpNet;
 
 use super::ShareSpec;
+
+/// The protection of an NFS request, from the weakest to the strongest.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NfsSecurity {
+    /// The client names its user without a proof.
+    #[default]
+    Sys,
+    /// Kerberos proves the user.
+    Krb5,
+    /// The request and the reply are signed too.
+    Krb5i,
+    /// The request and the reply are encrypted.
+    Krb5p,
+}
+
+/// A text that is no value of the mount option `sec`.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error("write sys, krb5, krb5i or krb5p")]
+pub struct UnknownSecurity;
+
+impl FromStr for NfsSecurity {
+    type Err = UnknownSecurity;
+
+    fn from_str(text: &str) -> Result<NfsSecurity, UnknownSecurity> {
+        match text {
+            "sys" => Ok(NfsSecurity::Sys),
+            "krb5" => Ok(NfsSecurity::Krb5),
+            "krb5i" => Ok(NfsSecurity::Krb5i),
+            "krb5p" => Ok(NfsSecurity::Krb5p),
+            _ => Err(UnknownSecurity),
+        }
+    }
+}
 
 /// The users that an export maps to the anonymous user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,7 +91,7 @@ impl ExportOptions {
         if self.squashes(claimed) { self.anonymous_gid.unwrap_or(NOBODY) } else { claimed }
     }
 
-    fn squashes(self, id: u32) -> bool {
+    pub(crate) fn squashes(self, id: u32) -> bool {
         self.squash == Some(Squash::All) || id == 0 && self.squash != Some(Squash::Off)
     }
 }

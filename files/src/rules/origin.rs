@@ -13,7 +13,7 @@ use crate::budget::Client;
 pub enum Protocol {
     /// The client has proven its user, or is a guest.
     Smb,
-    /// The client names its user without a proof, so only its address lets it in.
+    /// The client's address lets it in. The front end checks the share's `nfs_security`.
     Nfs,
 }
 

@@ -39,7 +39,7 @@ impl Ids {
         Ids { names: accounts.names.clone(), users: accounts.users.clone(), domain: accounts.domain.cloned() }
     }
 
-    fn accounts(&self) -> Accounts<'_> {
+    pub(super) fn accounts(&self) -> Accounts<'_> {
         Accounts { names: &self.names, users: &self.users, domain: self.domain.as_ref() }
     }
 

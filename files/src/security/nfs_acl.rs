@@ -109,7 +109,11 @@ async fn sid_of(ace: &Ace, ids: &Ids) -> Option<Vec<u8>> {
     let sid = match (ace.who.parse::<u32>(), ace.who.parse::<Sid>()) {
         (Ok(number), _) => ids.sid(if ace.flags & NFS_GROUP == 0 { UnixId::User(number) } else { UnixId::Group(number) }),
         (_, Ok(sid)) => sid,
-        (Err(_), Err(_)) => ids.sid_named(&ace.who).await?,
+        (Err(_), Err(_)) => match ids.sid_named(&ace.who).await {
+            Some(sid) => sid,
+            // A client with full names in its name service appends its own domain of NFSv4 to them.
+            None => ids.sid_named(ace.who.rsplit_once('@').filter(|(full, _)| full.contains(['@', '\\']))?.0).await?,
+        },
     };
     Some(sid.as_bytes().to_vec())
 }

@@ -61,7 +61,7 @@ async fn user_with_uid(uid: u32) -> Answer {
 
 impl Ids {
     /// The accounts that have these ids add their SIDs, so that ACLs can name them.
-    fn token_of(&self, ids: &[UnixId]) -> Token {
+    pub(super) fn token_of(&self, ids: &[UnixId]) -> Token {
         let own = self.users.account(&Query::Sid(ids[0].sid())).and_then(|(name, ..)| self.users.identity(&name));
         let token = own.unwrap_or_else(|| Token::of_user(self.sid_in_catalog(ids[0]).unwrap_or_else(|| ids[0].sid()), &[]));
         let administrators = Sid::decode(&ADMINISTRATORS).filter(|_| ids[0] == UnixId::User(0));
@@ -105,14 +105,20 @@ impl Ids {
 
 impl Share {
     /// The uid or gid for an owner that an NFS client has sent as a name, such as `alice@example.com`. Macs do that.
+    /// Linux sends names with Kerberos.
     #[doc(hidden)]
     pub async fn id_named(&self, name: &str, is_user: bool) -> Result<Option<u32>> {
         let accounts = self.view.ids.as_ref().ok_or(Error::Unavailable)?;
         // The domain of NFSv4 is a setting of the client, and need not be one of Active Directory.
         let short = name.rsplit_once('@').map_or(name, |(short, _)| short).to_owned();
         for name in [name, &short] {
-            let ids = accounts.sid_named(name).await.map(|sid| accounts.known([sid]).into_values().flatten().collect::<Vec<_>>());
-            if let Some(id) = ids.iter().flat_map(|ids| own_ids(ids)).find(|id| id.is_user() == is_user) {
+            let mut ids = accounts.known(accounts.sid_named(name).await);
+            if ids.values().any(Vec::is_empty)
+                && let Err(why) = accounts.complete(&mut ids).await
+            {
+                tracing::warn!(name, why, "the node cannot get the id of an owner that an NFS client has named");
+            }
+            if let Some(id) = ids.values().flat_map(|ids| own_ids(ids)).find(|id| id.is_user() == is_user) {
                 return Ok(Some(id.number()));
             }
         }

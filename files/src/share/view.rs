@@ -24,6 +24,10 @@ pub(crate) struct View {
     pub(super) limited_to: parking_lot::Mutex<Option<u64>>,
     /// The client reaches files by their handles, as NFS clients do, and not by their paths.
     pub(crate) uses_handles: bool,
+    /// An NFS client sees the folders above the homes of a share with `%U`.
+    pub(super) is_above_homes: bool,
+    /// The view of the user's own home below those folders.
+    pub(super) home: Option<Arc<Share>>,
     /// Set if the volume is a snapshot.
     pub(crate) version: Option<super::version::Version>,
 }

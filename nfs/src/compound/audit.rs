@@ -1,7 +1,7 @@
 //! The lines of a share's audit log for NFS operations.
 
 use bytes::Bytes;
-use files::{Audited, Fault, Name, Share};
+use files::{Audited, Fault, Name, Share, ShareSpec};
 
 use super::Compound;
 use crate::decode::{OnFile, Operation, Place};
@@ -57,9 +57,18 @@ impl Compound {
         }
     }
 
+    pub(super) fn log_refused_connect(&self, share: &ShareSpec, status: Status) {
+        if share.audit {
+            self.log(&share.name, &Audited { action: "connect", path: String::new(), to: None }, status);
+        }
+    }
+
     /// Writes one line.
-    pub(super) fn log(&self, share: &str, audited: &Audited, status: Status) {
-        let (user, result) = (format!("uid {}", self.credential.uid), if status == Status::OK { "ok" } else { status.name() });
-        audited.log(share, (&user, &self.peer.client.to_string()), result);
+    fn log(&self, share: &str, audited: &Audited, status: Status) {
+        let current = self.current.as_ref();
+        let user = current.and_then(|file| file.export.as_ref()).map_or(&self.credential, |export| &export.credential);
+        let home = current.and_then(|file| file.inode.as_ref()?.share.home());
+        let (user, result) = (user.name(), if status == Status::OK { "ok" } else { status.name() });
+        audited.log_with_home((share, home.as_deref()), (&user, &self.peer.client.to_string()), result);
     }
 }

@@ -134,9 +134,13 @@ impl Compound {
     /// The attributes of the current file. Linux asks for them after each read, even under a delegation.
     pub(super) async fn attributes(&mut self, caller: &mut Caller<'_>, share: u64) -> Result<InodeAttributes> {
         let (client, file) = (self.client()?, self.key()?);
+        // The cache serves all users of the client, and some of them may not reach the file.
+        let export = self.current()?.export.as_ref();
+        let is_for_all =
+            export.is_some_and(|export| !export.share.is_above_homes() && export.share.config().lists_admit(&export.token));
         let steady = {
             let delegations = &client.states.lock().delegations;
-            let steady = delegations.steady(&file, share);
+            let steady = delegations.steady(&file, share).filter(|_| is_for_all);
             if let Some(kept) = steady.and_then(|steady| delegations.attributes(steady)) {
                 return Ok(kept);
             }
@@ -156,7 +160,8 @@ impl Compound {
         let (kind, held) = client.states.lock().delegations.check(id, Some(&file)).map(|found| (found.kind, found.part.access))?;
         Status::OPENMODE.when(access == WRITE && kind == Delegation::Read)?;
         let keys: Vec<OpenKey> = client.states.lock().of_file(&file).map(|(key, _)| key.clone()).collect();
-        if let Some(open) = keys.iter().find_map(|key| self.open_of(inode, key, access).ok().flatten()) {
+        let mut own = keys.iter().filter(|key| self.has_opened(&client, inode, key, access));
+        if let Some(open) = own.find_map(|key| self.open_of(inode, key, access).ok().flatten()) {
             return Ok(open);
         }
         self.check_rights_under(caller, inode, id, access, held).await?;

@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::Compound;
 use super::listed_names::{Names, Page};
-use super::places::stale;
+use super::places::{of_root, stale};
 use crate::attributes::{FILE_HANDLE, INODES, READ_ERROR, SPACE, Source, WRITE_ONLY};
 use crate::handle::FileHandle;
 use crate::status::{Result, Status};
@@ -106,8 +106,12 @@ impl Compound {
             let mut sources = Vec::new();
             for (_, name) in names {
                 let slot = self.life.service.shares.named(&name.host_text()).ok_or(Status::DELAY)?;
-                let share = self.exported(slot.config().share.get())?;
-                sources.push(Some(source(&share, share.top_inode(caller).await?.attributes(caller).await?, (None, [0; 3]))));
+                let share = self.exported(slot.config().share.get(), &self.credential)?;
+                let mut top = share.top_inode(caller).await?.attributes(caller).await?;
+                if !self.meets(share.config().nfs_security) {
+                    top = files::posix::InodeAttributes { id: top.id, ..of_root() };
+                }
+                sources.push(Some(source(&share, top, (None, [0; 3]))));
             }
             return Ok(sources);
         };

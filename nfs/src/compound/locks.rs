@@ -39,11 +39,12 @@ impl Compound {
             Status::NO_GRACE.when(client.has_completed_reclaim.load(Ordering::Relaxed))?;
             Status::NO_GRACE.when(!self.life.service.has_locks(file.clone(), client.owner(own.lock_owner())).await?)?;
         }
+        let (key, needed) = (client.states.lock().check(id, &file)?, if range.exclusive { WRITE } else { READ });
+        self.check_use(caller, &inode, &key, needed).await?;
         let (open, name) = {
             let mut states = client.states.lock();
-            let key = states.check(id, &file)?;
             let access = states.opens.get(&key).map_or(0, |state| state.modes().0);
-            Status::OPENMODE.when(access & if range.exclusive { WRITE } else { READ } == 0)?;
+            Status::OPENMODE.when(access & needed == 0)?;
             states.add_locks(own, &key)?;
             (key, states.lock_owner(own, &file, new_owner.as_deref()))
         };

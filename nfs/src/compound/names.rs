@@ -110,7 +110,9 @@ impl Compound {
         std::mem::swap(&mut self.current, &mut self.saved);
         let saved = self.inode(caller).await;
         std::mem::swap(&mut self.current, &mut self.saved);
-        Ok((saved?, self.folder(caller).await.map_err(not_folder)?))
+        let (saved, folder) = (saved?, self.folder(caller).await.map_err(not_folder)?);
+        Status::ACCESS.when(saved.share.is_above_homes() || folder.share.is_above_homes())?;
+        Ok((saved, folder))
     }
 
     pub(super) async fn link(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {

@@ -1,5 +1,7 @@
 //! OPEN, OPEN_DOWNGRADE and CLOSE, and the operations on stateids alone (RFC 8881, 18.2, 18.16, 18.18, 18.38, 18.48).
 
+use std::sync::Arc;
+
 use files::posix::{FileType, Inode, NewAttributes, OpenRequest};
 use files::{AccessMask, Caller, CreateAction, Error, FileError, Name, PosixOpen, ShareAccess};
 use lease::{ByteRange, Rejection};
@@ -147,7 +149,9 @@ impl Compound {
     ) -> Result<(Inode, Option<Part>, bool)> {
         let (client, wanted) = (self.client()?, modes(asked.access, asked.deny)?);
         // Another client may choose the same verifier.
-        let own = |verifier: u64| (u128::from(client.id.0 >> 8) << 64 | u128::from(verifier)).to_be_bytes();
+        let own = |verifier: u64| {
+            (u128::from(client.id.number >> 8) << 64 | u128::from(self.credential.personal(verifier))).to_be_bytes()
+        };
         let mut verifier = how.verifier.map(own);
         let stored =
             if let Some(found) = found.as_ref().filter(|_| verifier.is_some()) { found.verifier(caller).await? } else { None };
@@ -195,7 +199,9 @@ impl Compound {
     ) -> Result<()> {
         let client = self.client()?;
         let id = match part {
-            Some(part) => client.states.lock().add(inode.key(), part).advance(),
+            Some(part) => {
+                client.states.lock().add(inode.key(), Part { opener: Some(Arc::clone(&self.credential)), ..part }).advance()
+            }
             None => client.states.lock().opens.get_mut(&open_key(inode.key(), &asked.owner)).ok_or(Status::DELAY)?.open_again(),
         };
         self.enter(inode)?;
@@ -256,17 +262,20 @@ impl Compound {
         let mut state = client.states.lock().opens.get(&key).cloned().ok_or(Status::BAD_STATEID)?;
         let (held, fits) = (state.modes(), |part: &Part| (part.access | wanted.0, part.deny | wanted.1) == wanted);
         Status::INVAL.when(held != (held.0 | wanted.0, held.1 | wanted.1))?;
+        let opener = state.parts.first().and_then(|part| part.opener.clone());
         state.parts.retain(fits);
         let mut is_covered = state.modes() == wanted && state.parts.iter().any(|part| part.other == state.other);
         if !is_covered {
             let name = (state.other, client.states.lock().next_part());
-            match self.inode(caller).await?.open(caller, self.request(&client, name, wanted)).await.map_err(Status::from) {
+            let request = self.request(&client, name, wanted);
+            let narrower = async { Ok(self.inode(caller).await?.open(caller, request).await?) };
+            match narrower.await {
                 Ok(open) => {
-                    client.states.lock().add(key.0.clone(), Part::of(open, name.0, wanted));
+                    client.states.lock().add(key.0.clone(), Part { opener, ..Part::of(open, name.0, wanted) });
                     is_covered = true;
                 }
                 // The file is deleted, its permissions have changed, or the owner's own deny mode is in the way. The wider open stays until CLOSE.
-                Err(Status::NOENT | Status::ACCESS | Status::SHARE_DENIED) => {}
+                Err(Status::NOENT | Status::ACCESS | Status::ROFS | Status::SHARE_DENIED) => {}
                 Err(status) => return Err(status),
             }
         }

@@ -6,15 +6,15 @@ use std::time::Instant;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use files::posix::{FileType, Inode, InodeAttributes, SpecialKind};
-use files::{AccessMask, Attributes, Audited, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Stat};
+use files::{AccessMask, Attributes, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Stat};
 use identity::Token;
 use lease::{FileId, FileKey};
 
 use super::Compound;
 use crate::attributes::{ACL, Fattr, INODES, READ_ERROR, SPACE, Source, WRITE_ONLY};
+use crate::credential::Credential;
 use crate::decode::Place;
 use crate::handle::FileHandle;
-use crate::onc::AUTH_SYS;
 use crate::op::Op;
 use crate::state::StateId;
 use crate::status::{Result, Status};
@@ -34,6 +34,9 @@ const WRITE_XATTRS: u32 = 0x80;
 pub(super) struct Export {
     pub(super) share: Arc<Share>,
     pub(super) token: Arc<Token>,
+    pub(super) credential: Arc<Credential>,
+    /// A machine gives up a user's state, and can do nothing else through this export.
+    pub(super) is_for_cleanup: bool,
 }
 
 impl Export {
@@ -72,8 +75,10 @@ impl Compound {
             Place::PutRoot => self.current = Some(ROOT),
             Place::Put(bytes) => {
                 let handle = FileHandle::decode(&bytes)?;
-                let export = if let FileHandle::File { share, .. } = handle { Some(self.export(share).await?) } else { None };
-                self.current = Some(Current { handle, export, ..ROOT });
+                self.current = Some(Current { handle, ..ROOT });
+                if let FileHandle::File { share, .. } = handle {
+                    self.enter_share(share).await?;
+                }
             }
             Place::Get => {
                 let handle = self.current()?.handle.encode();
@@ -83,16 +88,7 @@ impl Compound {
             Place::Restore => self.current = Some(self.saved.clone().ok_or(Status::NOFILEHANDLE)?),
             Place::Lookup(name) => self.lookup(caller, &name).await?,
             Place::LookupParent => self.lookup_parent(caller).await?,
-            Place::SecurityInfo(name) => {
-                self.lookup(caller, &name).await?;
-                self.tell_flavors()?;
-            }
-            Place::SecurityInfoNoName { parent } => {
-                if parent {
-                    self.lookup_parent(caller).await?;
-                }
-                self.tell_flavors()?;
-            }
+            Place::SecurityInfo(_) | Place::SecurityInfoNoName { .. } => Box::pin(self.tell_flavors(caller, &operation)).await?,
             Place::Access(asked) => self.access(caller, asked).await?,
             Place::GetAttributes(wanted) => self.source(caller, wanted).await?.encode(wanted, &mut self.out),
             Place::Verify { attributes, same } => self.verify(caller, &attributes, same).await?,
@@ -106,7 +102,7 @@ impl Compound {
     }
 
     /// A share, if it is exported to this client now.
-    pub(super) fn exported(&self, id: u64) -> Result<Arc<Share>> {
+    pub(super) fn exported(&self, id: u64, user: &Credential) -> Result<Arc<Share>> {
         let slot = self.life.service.shares.with_id(id).ok_or(Status::STALE)?;
         Status::ACCESS.when(!self.is_exported(&slot.config()))?;
         let Some(served) = slot.served_now() else {
@@ -115,23 +111,32 @@ impl Compound {
             return Err(Status::DELAY);
         };
         self.client()?.shares.lock().insert(id);
-        served.for_posix(self.life.accounts()).ok_or(Status::ACCESS)
+        self.life.view_for(&served, user).ok_or(Status::ACCESS)
     }
 
     /// Logs a refusal in the share's audit log.
     fn is_exported(&self, share: &ShareSpec) -> bool {
         let is_exported = share.exports_to(self.peer.client.ip());
-        if !is_exported && share.audit {
-            self.log(&share.name, &Audited { action: "connect", path: String::new(), to: None }, Status::ACCESS);
+        if !is_exported {
+            self.log_refused_connect(share, Status::ACCESS);
         }
         is_exported
     }
 
-    /// An exported share, with the user whose uid and gids the client claims.
-    async fn export(&self, id: u64) -> Result<Export> {
-        let share = self.exported(id)?;
-        let token = Arc::new(share.nfs_user_at(Some(self.peer.client.ip()), self.credential.uid, &self.credential.gids).await?);
-        Ok(Export { share, token })
+    /// An exported share, with the user of a credential.
+    pub(super) async fn export(&self, id: u64, credential: Arc<Credential>) -> Result<Export> {
+        let share = self.exported(id, &credential)?;
+        let token = credential.token_on(&share, self.peer.client.ip()).await?;
+        if let Some(user) = credential.user().filter(|_| self.meets(share.config().nfs_security)) {
+            share.prepare_home(&self.life.service, user, &token).await?;
+        }
+        Ok(Export { share, token, credential, is_for_cleanup: false })
+    }
+
+    /// The keys of an exported share.
+    pub(super) fn share_named(&self, name: &[u8]) -> Result<Arc<ShareSpec>> {
+        let slot = self.life.service.shares.named(&name_of(name)?.host_text());
+        slot.map(|slot| slot.config()).filter(|share| self.is_exported(share)).ok_or(Status::NOENT)
     }
 
     /// The current file's key in the table.
@@ -195,32 +200,25 @@ impl Compound {
         }
     }
 
-    async fn lookup(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
+    pub(super) async fn lookup(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         if self.current()?.handle != FileHandle::Root {
             let found = self.folder(caller).await?.lookup(caller, name_of(name)?).await?;
             return self.enter(found);
         }
-        let slot = self.life.service.shares.named(&name_of(name)?.host_text());
-        let slot = slot.filter(|slot| self.is_exported(&slot.config())).ok_or(Status::NOENT)?;
-        let export = self.export(slot.config().share.get()).await?;
+        let config = self.share_named(name)?;
+        self.check_level(&config)?;
+        let export = self.export(config.share.get(), Arc::clone(&self.credential)).await?;
         let top = export.share.top_inode(caller).await?;
         self.current()?.export = Some(export);
         self.enter(top)
     }
 
-    async fn lookup_parent(&mut self, caller: &mut Caller<'_>) -> Result<()> {
-        Status::NOENT.when(self.current()?.handle == FileHandle::Root)?;
-        match self.folder(caller).await?.parent(caller).await? {
+    pub(super) async fn lookup_parent(&mut self, caller: &mut Caller<'_>) -> Result<()> {
+        let export = self.current()?.export.clone().ok_or(Status::NOENT)?;
+        match self.folder(caller).await?.parent_in(caller, &export.share).await? {
             Some(parent) => self.enter(parent)?,
             None => self.current = Some(ROOT),
         }
-        Ok(())
-    }
-
-    /// The answer to SECINFO, which uses up the current handle.
-    fn tell_flavors(&mut self) -> Result<()> {
-        self.current.take().ok_or(Status::NOFILEHANDLE)?;
-        self.out.count(1).u32(AUTH_SYS);
         Ok(())
     }
 
@@ -296,7 +294,7 @@ pub(super) fn regular(inode: Inode) -> Result<Inode> {
 }
 
 /// The folder of all shares always counts as changed, so that clients see a new share at once.
-fn of_root() -> InodeAttributes {
+pub(super) fn of_root() -> InodeAttributes {
     let (created, accessed, written, changed) = (UNIX_EPOCH, UNIX_EPOCH, UNIX_EPOCH, SystemTime::now());
     let (kind, attributes) = (Kind::Directory, Attributes::DIRECTORY);
     let stat = Stat { kind, size: 0, allocated: 0, links: 1, created, accessed, written, changed, ea_bytes: 0, attributes };

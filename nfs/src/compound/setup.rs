@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use files::NfsSecurity;
+
 use super::Compound;
 use crate::callback::{BackChannel, Program};
 use crate::client::{Client, ClientId, Principal};
-use crate::decode::Setup;
-use crate::session::{Channel, Session, Slots};
+use crate::decode::{Setup, StateProtection};
+use crate::session::{Channel, Session, SessionId, Slots};
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
 
@@ -22,14 +24,14 @@ const SESSIONS_PER_CLIENT_MAX: usize = 16;
 impl Compound {
     pub(super) async fn set_up(&mut self, setup: Setup, is_last: bool) -> Result<()> {
         match setup {
-            Setup::ExchangeId { verifier, owner, flags } => self.exchange_id(verifier, &owner, flags).await,
+            Setup::ExchangeId { verifier, owner, flags, protection } => self.exchange_id(verifier, &owner, flags, protection).await,
             Setup::CreateSession { client, number, flags, fore, back, program } => {
                 Status::INVAL.when(flags > 7)?;
-                self.create_session(ClientId(client), (number, flags & BACK_CHANNEL), (fore, back), program).await
+                self.create_session(self.client_id(client), (number, flags & BACK_CHANNEL), (fore, back), program).await
             }
             Setup::BindConnection { session, direction } => {
                 Status::NOT_ONLY_OP.when(self.session.is_some())?;
-                let named = self.session_named(&session)?;
+                let named = self.managed_session(&session)?;
                 // The fore channel, the back channel, or one of them and preferably both.
                 Status::INVAL.when(![1, 2, 3, 7].contains(&direction))?;
                 named.back.bind(&self.peer, direction != 1);
@@ -38,14 +40,14 @@ impl Compound {
                 Ok(())
             }
             Setup::DestroySession(id) => {
-                self.session_named(&id)?;
+                self.managed_session(&id)?;
                 Status::NOT_ONLY_OP.when(!is_last && self.session.as_ref().is_some_and(|(own, _)| own.id == id))?;
                 Status::CONN_NOT_BOUND_TO_SESSION.when(!self.peer.sessions.lock().contains(&id))?;
                 self.life.sessions.lock().remove(&id);
                 Ok(())
             }
             Setup::DestroyClient(id) => {
-                let client = self.life.clients.lock().get(&ClientId(id)).cloned();
+                let client = self.life.clients.lock().get(&self.client_id(id)).cloned();
                 let client = client.filter(|client| client.address() == self.peer.client.ip()).ok_or(Status::STALE_CLIENTID)?;
                 Status::CLIENTID_BUSY.when(self.has_state(&client))?;
                 self.life.end(&client).await;
@@ -54,8 +56,18 @@ impl Compound {
         }
     }
 
+    fn client_id(&self, number: u64) -> ClientId {
+        ClientId { namespace: self.credential.proof().namespace(), number }
+    }
+
+    /// Finds a session that the sender may bind or end.
+    fn managed_session(&self, id: &SessionId) -> Result<Arc<Session>> {
+        Status::WRONG_CRED.when(self.life.sessions.lock().get(id).is_some_and(|session| !self.manages(&session.client)))?;
+        self.session_named(id)
+    }
+
     fn principal(&self) -> Principal {
-        Principal { uid: self.credential.uid, address: self.peer.client.ip() }
+        Principal { uid: self.credential.claimed_uid(), address: self.peer.client.ip() }
     }
 
     fn has_state(&self, client: &Arc<Client>) -> bool {
@@ -79,13 +91,15 @@ impl Compound {
         Ok(())
     }
 
-    async fn exchange_id(&mut self, verifier: u64, name: &[u8], flags: u32) -> Result<()> {
+    async fn exchange_id(&mut self, verifier: u64, name: &[u8], flags: u32, protection: Option<StateProtection>) -> Result<()> {
+        Status::INVAL.when(protection.is_some() && !self.meets(NfsSecurity::Krb5i))?;
         Status::INVAL.when(flags & !ASKED_FLAGS != 0)?;
         if !self.life.service.has_lasting_opens() {
             tracing::warn!(client = %self.peer.client, "an NFS client has to wait until the cluster follows rule level {}", lease::LASTING_SINCE);
             return Err(Status::DELAY);
         }
-        let (id, principal) = (ClientId::new(name, self.peer.server, verifier), self.principal());
+        let (id, principal) =
+            (ClientId::new(self.credential.proof().namespace(), name, self.peer.server, verifier), self.principal());
         for client in self.namesakes(id).iter().filter(|client| client.has_verifier(verifier, id)) {
             self.life.follow_if_admitted(client, principal);
         }
@@ -113,14 +127,16 @@ impl Compound {
                 self.life.end(other).await;
             }
             known.iter().filter(|client| client.session().is_none()).for_each(|unconfirmed| self.life.forget(unconfirmed));
-            let free = (id.0..=id.0 | 0xff).map(ClientId).find(|id| known.iter().all(|client| client.id != *id));
+            let free = id.with_counters(protection.is_some()).find(|id| known.iter().all(|client| client.id != *id));
             self.life.register(Client::new(free.unwrap_or(id), Some(verifier), principal, self.peer.server)?)?
         };
         let next = client.created.lock().await.as_ref().map_or(1, |(number, _)| number.wrapping_add(1));
         let flags = USE_NON_PNFS | if client.session().is_some() { CONFIRMED } else { 0 };
+        self.out.u64(client.id.number).u32(next).u32(flags);
+        self.tell_protection(protection.filter(|_| client.id.has_machine_credential()));
         // Clients share state between addresses with the same server owner, and these two may be on different nodes tomorrow.
         let (scope, owner) = (&self.life.config.cluster, format!("{} {}", self.life.config.cluster, self.peer.server));
-        self.out.u64(client.id.0).u32(next).u32(flags).u32(0).u64(0).bytes(owner.as_bytes()).bytes(scope.as_bytes()).count(0);
+        self.out.u64(0).bytes(owner.as_bytes()).bytes(scope.as_bytes()).count(0);
         Ok(())
     }
 

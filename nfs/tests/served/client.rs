@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
+use crate::gss::{Context, DATA};
 use crate::numbers::{BOTH, CallbackOp, Op, Status};
 use crate::ops::{ANONYMOUS, Handle, Open, StateId, lookup, op, open, put, read};
 use crate::stage::{PATIENCE, SHARE};
@@ -61,6 +62,8 @@ pub(crate) struct Connection {
     pub(crate) stream: TcpStream,
     /// The uid and gid of the next calls.
     pub(crate) uid: u32,
+    /// With a context, the next calls have RPCSEC_GSS.
+    pub(crate) context: Option<Context>,
     pub(crate) minor_version: u32,
     xid: u32,
     /// The server's calls that have come before a reply.
@@ -71,7 +74,7 @@ impl Connection {
     pub(crate) fn to(address: SocketAddr) -> Connection {
         let stream = TcpStream::connect(address).expect("the server listens");
         stream.set_read_timeout(Some(PATIENCE)).and_then(|()| stream.set_nodelay(true)).expect("a socket has these options");
-        Connection { address, stream, uid: 1000, minor_version: 2, xid: 0, callbacks: VecDeque::new() }
+        Connection { address, stream, uid: 1000, context: None, minor_version: 2, xid: 0, callbacks: VecDeque::new() }
     }
 
     pub(crate) fn send_record(&mut self, record: &Xdr) -> std::io::Result<()> {
@@ -87,12 +90,16 @@ impl Connection {
         self.stream.read_exact(&mut record).map(|()| Reader(record))
     }
 
-    /// A call of COMPOUND with AUTH_SYS.
+    /// A call of COMPOUND.
     pub(crate) fn pack(&mut self, ops: &[Xdr]) -> Xdr {
         self.xid += 1;
+        let arguments = ops.iter().fold(xdr().opaque(TAG).u32(self.minor_version).count(ops.len()), Xdr::then);
+        if let Some(context) = &self.context {
+            return context.header(self.xid, DATA).then(&context.protect(&arguments));
+        }
         let credential = xdr().u32(0).opaque("machine").words(&[self.uid, self.uid, 0]);
         let head = xdr().words(&[self.xid, 0, 2, NFS_PROGRAM, 4, 1, 1]).opaque(credential.0).words(&[0, 0]);
-        ops.iter().fold(head.opaque(TAG).u32(self.minor_version).count(ops.len()), Xdr::then)
+        head.then(&arguments)
     }
 
     pub(crate) fn send(&mut self, ops: &[Xdr]) {
@@ -106,6 +113,9 @@ impl Connection {
         while record.0[4..8] == [0; 4] {
             self.callbacks.push_back(record);
             record = self.read_record().expect("a reply");
+        }
+        if let Some(context) = &self.context {
+            record = context.unprotect(record);
         }
         assert_eq!(record.words(), [self.xid, 1, 0, 0, 0, 0], "an accepted call");
         let status = Status::of(record.u32());
@@ -178,8 +188,11 @@ pub(crate) struct Client {
 impl Client {
     /// Registers a client, and makes its first session.
     pub(crate) fn register(address: SocketAddr, name: &str, verifier: u64, terms: Terms) -> Client {
-        let mut connection = Connection::to(address);
-        let mut registered = connection.run(&[exchange_id(name, verifier)]).ok();
+        Client::register_on(Connection::to(address), exchange_id(name, verifier), terms)
+    }
+
+    pub(crate) fn register_on(mut connection: Connection, exchange_id: Xdr, terms: Terms) -> Client {
+        let mut registered = connection.run(&[exchange_id]).ok();
         let (id, seqid) = (registered.u64(), registered.u32());
         let session = connection.run(&[terms.create_session(id, seqid)]).ok().fixed();
         Client { connection, id, session, seqid: 0, callback_seqid: 0, top: Handle::new() }

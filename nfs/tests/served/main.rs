@@ -3,6 +3,7 @@
 //! The tests take their numbers and layouts from the RFCs, and nothing from the server's code.
 
 mod client;
+mod gss;
 mod numbers;
 mod ops;
 mod stage;
@@ -13,6 +14,7 @@ mod attributes;
 mod data;
 mod delegations;
 mod handles;
+mod kerberos;
 mod listing;
 mod locks;
 mod minor_2;

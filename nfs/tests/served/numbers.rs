@@ -41,7 +41,7 @@ numbered! { Status:
     BadSlot = 10_053, CompleteAlready = 10_054, ConnNotBoundToSession = 10_055, SeqMisordered = 10_063, SequencePos = 10_064,
     ReqTooBig = 10_065, RepTooBig = 10_066, RepTooBigToCache = 10_067, RetryUncachedRep = 10_068, TooManyOps = 10_070,
     OpNotInSession = 10_071, ClientIdBusy = 10_074, NotOnlyOp = 10_081, WrongType = 10_083, UnionNotSupp = 10_090,
-    NoXattr = 10_095, Xattr2Big = 10_096,
+    NoXattr = 10_095, Xattr2Big = 10_096, WrongSec = 10_016, SeqFalseRetry = 10_076, WrongCred = 10_082,
 }
 
 /// The bits of share_access and share_deny.

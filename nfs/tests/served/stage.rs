@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use files::{CONTENDED_PAUSE, Service, ShareConfig, ShareSpec, Shares};
 use identity::auth::{ServerNames, Users};
+use identity::domain::Domain;
 use lease::{ServerId, ShareId, VolumeId};
 use nfs::NfsServer;
 use pool::Pool;
@@ -46,6 +47,7 @@ pub(crate) struct Stage {
     endpoint: String,
     /// The shares of the next server.
     pub(crate) shares: Vec<ShareSpec>,
+    domain: Option<Domain>,
     servers: Vec<Server>,
     /// The server that new clients use.
     pub(crate) address: SocketAddr,
@@ -101,12 +103,21 @@ impl Stage {
     }
 
     pub(crate) fn with(lease_time: Duration, change: impl FnOnce(&mut [ShareSpec])) -> Stage {
+        Stage::start(None, lease_time, change)
+    }
+
+    /// Starts a server that accepts tickets, and whose [`SHARE`] has other settings.
+    pub(crate) fn in_domain(change: impl FnOnce(&mut ShareSpec)) -> Stage {
+        Stage::start(Some(identity::fuzz::domain()), LEASE_TIME, |shares| change(&mut shares[0]))
+    }
+
+    fn start(domain: Option<Domain>, lease_time: Duration, change: impl FnOnce(&mut [ShareSpec])) -> Stage {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("a runtime");
         let folder = TempDir::with_prefix("tenure-nfs-").expect("a folder");
         let mut shares = vec![share(&folder, SHARE, 1), share(&folder, OTHER, 2)];
         change(&mut shares);
         let ((table, endpoint), address) = (runtime.block_on(start_table()), SocketAddr::from(([127, 0, 0, 1], 0)));
-        let mut stage = Stage { runtime, table, endpoint, shares, servers: Vec::new(), address, folder };
+        let mut stage = Stage { runtime, table, endpoint, shares, domain, servers: Vec::new(), address, folder };
         stage.address = stage.add_server(lease_time);
         stage
     }
@@ -145,7 +156,7 @@ impl Stage {
             let listen = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("a free port");
             let (cluster, names, users) = ("test".to_owned(), ServerNames::new("tenure"), Users::default());
             let config = nfs::Config { listen, lease_time, privileged_port: false, cluster, names, users };
-            match NfsServer::start(config, service.clone(), Arc::clone(&pool)).await {
+            match NfsServer::start_in(self.domain.clone(), config, service.clone(), Arc::clone(&pool)) {
                 // Another test has taken the port meanwhile.
                 Err(error) if error.kind() == ErrorKind::AddrInUse => {}
                 started => return (Server { _nfs: started.expect("the server starts"), service: present }, listen),

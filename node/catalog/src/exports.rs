@@ -6,7 +6,7 @@ use smb::ExportOptions;
 use super::network;
 
 const EXAMPLE: &str = "addresses or networks, such as 10.0.0.0/24 or 10.0.1.0/24(ro,no_root_squash); host names do not work. \
-    The options are ro, rw, root_squash, no_root_squash, all_squash, anonuid=N and anongid=N";
+    The options are ro, rw, root_squash, no_root_squash, all_squash, anonuid=N and anongid=N. For Kerberos, set the key nfs_security";
 
 /// An item without its options.
 pub(super) fn network_of(item: &str) -> &str {

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::ops::Deref;
 
-use lease::{MACS_SINCE, QUOTAS_SINCE, UNIX_FILES_SINCE};
+use lease::{MACS_SINCE, NFS_KERBEROS_SINCE, QUOTAS_SINCE, UNIX_FILES_SINCE};
 
 use super::{GUARDS_SINCE, Type};
 
@@ -94,6 +94,7 @@ share_keys! {
     DENY_WRITE: Key("deny_write", Type::Names);
     HOSTS: Key("hosts", Type::Networks);
     NFS: Key("nfs", Type::Exports);
+    NFS_SECURITY: Key("nfs_security", Type::Choice(&["sys", "krb5", "krb5i", "krb5p"])) since NFS_KERBEROS_SINCE;
     NFS_ROOT_SQUASH: Flag("nfs_root_squash", true);
     NFS_DELEGATIONS: Flag("nfs_delegations", true);
     PERMISSIONS: Key("permissions", Type::Choice(&["unix", "windows"]));

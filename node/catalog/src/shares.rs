@@ -179,12 +179,13 @@ fn check_nfs(share: &Record) -> Result<(), Refusal> {
     if let Some(twice) = share.list(key::NFS).iter().map(|item| exports::network_of(item)).find(|network| !seen.insert(*network)) {
         return Err(Refusal::Invalid(format!("{share}: nfs has {twice} twice: write it once, as in {twice}(ro,no_root_squash)")));
     }
+    let security = share.text(key::NFS_SECURITY).unwrap_or("sys");
     let why = match share.text(key::NFS) {
-        Some(_) if share.flag(key::ENCRYPT) => "encrypt, but NFS does not encrypt",
-        Some(_) if is_personal => "a path with %U or %D, but an NFS mount serves all users of its machine",
+        Some(_) if share.flag(key::ENCRYPT) && security != "krb5p" => "encrypt, which needs nfs_security=krb5p",
+        Some(_) if is_personal && security == "sys" => "a path with %U or %D, which needs nfs_security=krb5, krb5i or krb5p",
         Some(_) | None => return Ok(()),
     };
-    Err(Refusal::Invalid(format!("{share} has the key nfs beside {why}: remove one of the two")))
+    Err(Refusal::Invalid(format!("{share} has the key nfs beside {why}: set that, or remove one of the two")))
 }
 
 /// Two of these whose paths are equal, or of which the first contains the second.
@@ -249,6 +250,7 @@ pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
     let foreign = |pair: &String| pair.rsplit_once('=').and_then(|(name, sid)| Some((name.to_owned(), sid.parse().ok()?)));
     spec.foreign_names = share.list("resolved").iter().filter_map(foreign).collect();
     spec.unix_files = share.flag(key::UNIX_FILES);
+    spec.nfs_security = share.parsed(key::NFS_SECURITY).unwrap_or_default();
     spec.nfs_root_squash = share.flag(key::NFS_ROOT_SQUASH);
     spec.nfs_delegations = share.flag(key::NFS_DELEGATIONS);
     (spec.encrypt, spec.audit, spec.browseable) = (share.flag(key::ENCRYPT), share.flag(key::AUDIT), share.flag(key::BROWSEABLE));

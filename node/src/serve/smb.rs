@@ -125,15 +125,16 @@ pub(super) async fn start(
     let options = ServerOptions { dialer: Some(dialer), ttl, renew_every, ..ServerOptions::new(wanted.server, endpoints) };
     let on_demand = Nfs::beside(front.listen);
     let (pool, names, users) = (Arc::clone(&served.1), front.names.clone(), front.users.clone());
+    let domain = front.domain.clone();
     let started = SmbServer::start_on_node(front, options, served, cluster).await;
     let started = started.map_err(|error| Failure::Refused(error.to_string()))?;
     let Nfs { listen, lease_time, privileged_port } = config.nfs.unwrap_or(on_demand);
     let of_nfs = nfs::Config { listen, lease_time, privileged_port, cluster: config.cluster.clone(), names, users };
     let nfs = if config.nfs.is_some() {
-        let listening = nfs::NfsServer::start(of_nfs, started.service(), pool).await;
+        let listening = nfs::NfsServer::start_in(domain, of_nfs, started.service(), pool);
         listening.map_err(|error| Failure::Refused(format!("cannot listen on {listen} for NFS: {error}")))?
     } else {
-        nfs::NfsServer::start_on_demand(of_nfs, started.service(), pool)
+        nfs::NfsServer::start_on_demand(domain, of_nfs, started.service(), pool)
     };
     let clients = super::clients::Clients { smb: started.clients(), nfs: nfs.clients() };
     catalog.front().inspect(|front| drop(front.clients.set(clients)));

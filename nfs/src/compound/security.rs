@@ -1,0 +1,190 @@
+//! Enforces a share's `nfs_security` and tells clients of it (RFC 8881, 2.6). Keeps each user's
+//! stateids and each Kerberos client's sessions from other senders (RFC 8881, 2.10.8.3).
+
+use std::sync::Arc;
+
+use files::posix::Inode;
+use files::{AccessMask, Caller, NfsSecurity};
+
+use super::Compound;
+use super::places::{Export, stale};
+use crate::client::Client;
+use crate::credential::Credential;
+use crate::decode::{OnFile, Operation, Place, StateProtection};
+use crate::gss::{KERBEROS, SERVICES};
+use crate::handle::FileHandle;
+use crate::onc::{AUTH_SYS, RPCSEC_GSS};
+use crate::op::Op;
+use crate::state::{OpenKey, Part, StateId, WRITE};
+use crate::status::{Result, Status};
+use crate::xdr::{Reader, Writer};
+
+/// The operations that only the principal who has registered a client may send.
+const OF_MACHINE: [Op; 6] =
+    [Op::BackchannelCtl, Op::BindConnToSession, Op::ExchangeId, Op::CreateSession, Op::DestroySession, Op::DestroyClientId];
+/// The operations with which a machine gives up the state of a user, whose ticket may have ended.
+const CLEANUP: [Op; 6] = [Op::Close, Op::OpenDowngrade, Op::LockU, Op::DelegReturn, Op::TestStateId, Op::FreeStateId];
+/// The operations that reveal nothing of the current file, and so need no level.
+const AT_ANY_LEVEL: [Op; 6] = [Op::PutFh, Op::PutPubFh, Op::PutRootFh, Op::RestoreFh, Op::SecInfo, Op::SecInfoNoName];
+
+/// The use that a COMPOUND makes of the handle in a PUTFH.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Purpose {
+    /// PUTFH has to leave WRONGSEC to the next operation (RFC 8881, 2.6.3.1.1).
+    defers_refusal: bool,
+    /// The state that the COMPOUND gives up.
+    released: Option<StateId>,
+}
+
+impl Purpose {
+    /// Looks at the operations that follow a PUTFH.
+    pub(super) fn of(mut rest: Reader) -> Purpose {
+        let next = |rest: &mut Reader| rest.u32().ok().map(|code| Op::of(code, 2));
+        let mut op = next(&mut rest);
+        let defers_refusal = op.is_none_or(|op| AT_ANY_LEVEL.contains(&op) || matches!(op, Op::Lookup | Op::LookupP | Op::Open));
+        // Linux asks for the attributes before it closes a file.
+        if op == Some(Op::GetAttr) && rest.bitmap().is_ok() {
+            op = next(&mut rest);
+        }
+        let cleanup = op.filter(|op| CLEANUP.contains(op)).and_then(|op| Operation::decode(op, &mut rest).ok());
+        Purpose { defers_refusal, released: cleanup.as_ref().and_then(released_by) }
+    }
+}
+
+fn released_by(operation: &Operation) -> Option<StateId> {
+    let Operation::File(
+        OnFile::Close(state) | OnFile::ReturnDelegation(state) | OnFile::Downgrade { state, .. } | OnFile::Unlock { state, .. },
+    ) = operation
+    else {
+        return None;
+    };
+    Some(*state)
+}
+
+impl Compound {
+    pub(super) fn meets(&self, demanded: NfsSecurity) -> bool {
+        self.credential.proof().security >= demanded
+    }
+
+    /// Fails unless the share's present keys and the state's owner allow the sender an operation.
+    pub(super) fn check_sender(&mut self, op: Op, operation: &Operation) -> Result<()> {
+        let Some(export) = self.current.as_ref().and_then(|current| current.export.as_ref()) else { return Ok(()) };
+        let is_allowed = if export.is_for_cleanup {
+            op == Op::GetAttr || CLEANUP.contains(&op)
+        } else {
+            self.meets(export.share.config().nfs_security)
+        };
+        Status::WRONGSEC.when(!is_allowed && !AT_ANY_LEVEL.contains(&op))?;
+        Status::ACCESS.when(op != Op::SecInfo && !export.admits(op))?;
+        let Some(state) = released_by(operation).filter(|_| !export.is_for_cleanup) else { return Ok(()) };
+        let (state, sender) = (self.meant(state, false)?, self.credential.proof().user);
+        let Some(opener) = self.opener_of(state)?.and_then(|opener| opener.proof().user) else { return Ok(()) };
+        // A client without SP4_MACH_CRED may have one open for all its users.
+        Status::WRONG_CRED.when(sender != Some(opener) && (sender.is_none() || self.client()?.id.has_machine_credential()))
+    }
+
+    /// PUTFH for a file of a share. The handle is the current one already.
+    pub(super) async fn enter_share(&mut self, share: u64) -> Result<()> {
+        let export = self.export(share, Arc::clone(&self.credential)).await?;
+        let (config, client) = (export.share.config(), self.client()?);
+        self.current()?.export = Some(export);
+        let is_of_machine = client.id.has_machine_credential() && self.manages(&client);
+        let Some(state) = self.purpose.released.filter(|_| is_of_machine) else {
+            return if self.purpose.defers_refusal { Ok(()) } else { self.check_level(&config) };
+        };
+        // The share may refuse the machine's own account, so the machine acts as the state's user.
+        let user = self.opener_of(state)?.filter(|opener| opener.user().is_some());
+        let export = self.export(share, user.unwrap_or_else(|| Arc::clone(&self.credential))).await?;
+        self.current().map(|current| current.export = Some(Export { is_for_cleanup: true, ..export }))
+    }
+
+    /// Logs a refusal in the share's audit log.
+    pub(super) fn check_level(&self, share: &files::ShareSpec) -> Result<()> {
+        Status::WRONGSEC.when(!self.meets(share.nfs_security)).inspect_err(|status| self.log_refused_connect(share, *status))
+    }
+
+    /// The sender of the OPEN behind a stateid of the current file. None after a failover, and for
+    /// a wrong stateid, which its operation refuses.
+    fn opener_of(&mut self, id: StateId) -> Result<Option<Arc<Credential>>> {
+        let (client, file) = (self.client()?, self.key()?);
+        let (mut states, id) = (client.states.lock(), StateId { number: 0, ..id });
+        if id.is_of_delegation() {
+            return Ok(states.delegations.check(id, Some(&file)).ok().and_then(|held| held.part.opener.clone()));
+        }
+        Ok(states.check(id, &file).ok().and_then(|key| states.opens.get(&key)?.parts.first()?.opener.clone()))
+    }
+
+    /// True if the sender's own OPEN has got this access, as far as Kerberos tells senders apart.
+    pub(super) fn has_opened(&self, client: &Client, inode: &Inode, key: &OpenKey, access: u32) -> bool {
+        let (sender, share) = (self.credential.proof().user, inode.share.config().share.get());
+        let is_own = |part: &Part| match part.opener.as_ref().and_then(|opener| opener.proof().user) {
+            None => sender.is_none(),
+            opener => opener == sender && part.access & access != 0 && part.share == share,
+        };
+        client.states.lock().opens.get(key).is_some_and(|state| state.parts.iter().any(is_own))
+    }
+
+    /// Fails unless the sender has made an open, or has the right to the access now.
+    /// The table does not keep the user of an open, so only the right counts after a failover.
+    pub(super) async fn check_use(&self, caller: &mut Caller<'_>, inode: &Inode, key: &OpenKey, access: u32) -> Result<()> {
+        if self.has_opened(&*self.client()?, inode, key, access) {
+            return Ok(());
+        }
+        let rights = if access == WRITE { AccessMask::WRITE_DATA } else { AccessMask::READ_DATA | AccessMask::EXECUTE };
+        // A program may write a file that it has made read-only. The owner could undo that anyway.
+        Box::pin(inode.require(caller, rights | AccessMask::WRITE_DAC)).await.map_err(stale)
+    }
+
+    /// True if the sender may bind and end the sessions of a client.
+    pub(super) fn manages(&self, client: &Client) -> bool {
+        [0, self.credential.proof().namespace()].contains(&client.id.namespace)
+    }
+
+    /// True if a request may bring a new connection into a client's session. The id of a session
+    /// travels in the clear, so the id alone proves nothing about a Kerberos client.
+    pub(super) fn may_join(&self, client: &Client) -> bool {
+        self.manages(client) || !client.id.has_machine_credential() && client.address() == self.peer.client.ip()
+    }
+
+    /// Appends the state_protect4_r of EXCHANGE_ID.
+    pub(super) fn tell_protection(&mut self, asked: Option<StateProtection>) {
+        let bits = |ops: &[Op]| ops.iter().map(|op| 1_u128 << op.code()).sum::<u128>();
+        match asked {
+            // Linux gives SP4_MACH_CRED up if the server enforces more than Linux has asked for.
+            Some(asked) => self.out.u32(1).bitmap(asked.enforced & bits(&OF_MACHINE)).bitmap(asked.allowed & bits(&CLEANUP)),
+            None => self.out.u32(0),
+        };
+    }
+
+    /// SECINFO and SECINFO_NO_NAME, which use up the current handle.
+    pub(super) async fn tell_flavors(&mut self, caller: &mut Caller<'_>, operation: &Place) -> Result<()> {
+        let current = self.current()?.clone();
+        // All files of a share have one level, so a refused sender gets an answer without a lookup.
+        let may_look = current.export.is_none_or(|export| {
+            !export.is_for_cleanup && export.admits(Op::SecInfo) && self.meets(export.share.config().nfs_security)
+        });
+        let mut named = None;
+        if let Place::SecurityInfo(name) = operation {
+            if current.handle == FileHandle::Root {
+                named = Some(self.share_named(name)?);
+            } else if may_look {
+                self.lookup(caller, name).await?;
+            }
+        } else if may_look && matches!(operation, Place::SecurityInfoNoName { parent: true }) {
+            self.lookup_parent(caller).await?;
+        }
+        let share = named.or(self.current.take().and_then(|current| current.export).map(|export| export.share.config()));
+        let (least, has_kerberos) =
+            (share.map_or(NfsSecurity::Sys, |share| share.nfs_security), self.life.kerberos_domain().is_some());
+        // A client takes the first flavor that it can use. That should be the operator's choice.
+        let services = SERVICES.iter().filter(|(_, security)| has_kerberos && *security >= least);
+        self.out.count(services.clone().count() + usize::from(least == NfsSecurity::Sys));
+        if least == NfsSecurity::Sys {
+            self.out.u32(AUTH_SYS);
+        }
+        for (service, _) in services {
+            self.out.u32(RPCSEC_GSS).bytes(&KERBEROS).u32(0).u32(*service);
+        }
+        Ok(())
+    }
+}

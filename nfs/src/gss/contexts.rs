@@ -1,0 +1,127 @@
+//! Makes, finds and ends the contexts of RPCSEC_GSS (RFC 2203, 5.2 to 5.4).
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use std::net::IpAddr;
+use std::num::NonZeroU64;
+use std::sync::Arc;
+use std::time::Instant;
+
+use files::KerberosUser;
+use files::budget::{Client, OverBudget, host};
+use identity::auth::{GssKey, GssLogon, TicketRefused, user_digest};
+use identity::domain::{Domain, now};
+use parking_lot::Mutex;
+
+use super::window::{WIDTH, Window};
+use super::{Header, Procedure, Refused, SERVICES, TOKEN_BYTES_MAX, Verified, signed_head};
+use crate::onc::{self, AuthError};
+use crate::xdr::{Reader, Writer};
+
+const CONTEXTS_MAX: usize = 131_072;
+/// For one user on one machine. Linux has a context for each level and each address of the server.
+const CONTEXTS_PER_USER_MAX: usize = 64;
+/// MAXSEQ.
+const NUMBER_LIMIT: u32 = 1 << 31;
+const GSS_S_FAILURE: u32 = 13 << 16;
+
+#[derive(Debug)]
+pub(super) struct Context {
+    pub(super) key: GssKey,
+    /// The user's record has the charge for the context.
+    pub(super) user: Arc<KerberosUser>,
+    pub(super) digest: NonZeroU64,
+    /// The end of the ticket, in seconds since 1970.
+    until: u64,
+    window: Mutex<Window>,
+    used_at: Mutex<Instant>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum LogonError {
+    #[error(transparent)]
+    Ticket(#[from] TicketRefused),
+    #[error(transparent)]
+    Budget(#[from] OverBudget),
+    #[error("the node has {CONTEXTS_MAX} Kerberos contexts of NFS clients")]
+    Full,
+}
+
+/// The contexts by their handles.
+///
+/// The first half of a handle is a hash of the user and the machine, which keeps their contexts
+/// together. The second half is random. Each call signs its handle, so a recorded ticket and
+/// recorded calls are useless at another node.
+#[derive(Debug, Default)]
+pub(crate) struct Contexts {
+    all: Mutex<BTreeMap<u128, Arc<Context>>>,
+    hasher: RandomState,
+}
+
+impl Contexts {
+    /// Returns the reply to RPCSEC_GSS_INIT. Kerberos needs no second round.
+    pub(crate) async fn create(&self, domain: &Domain, client: IpAddr, xid: u32, mut body: Reader) -> Vec<u8> {
+        let Ok(token) = body.bytes(TOKEN_BYTES_MAX) else { return onc::garbage(xid) };
+        let created = async { self.add(domain.accept_gss(&token).await?, client, xid) };
+        created.await.unwrap_or_else(|error| {
+            tracing::info!(%client, %error, "an NFS logon with Kerberos has failed");
+            let mut out = onc::success(xid);
+            out.bytes(&[]).u32(GSS_S_FAILURE).u32(0).u32(0).bytes(&[]);
+            out
+        })
+    }
+
+    fn add(&self, logon: GssLogon, client: IpAddr, xid: u32) -> Result<Vec<u8>, LogonError> {
+        let GssLogon { name, token, until, reply, key } = logon;
+        let digest = user_digest(token.user(), 0);
+        let first = u128::from(self.hasher.hash_one((host(client), digest))) << 64;
+        let (handle, mut out) = (first | u128::from(rand::random::<u64>()), signed_head(&onc::success(xid), &key, WIDTH));
+        out.bytes(&handle.to_be_bytes()).u32(0).u32(0).u32(WIDTH).bytes(&reply);
+
+        let mut all = self.all.lock();
+        let own = all.range(first..=first | u128::from(u64::MAX));
+        // A machine that restarts destroys none of its contexts.
+        if (own.clone().count() >= CONTEXTS_PER_USER_MAX || all.len() >= CONTEXTS_MAX)
+            && let Some((&unused, _)) = own.min_by_key(|(_, context)| *context.used_at.lock())
+        {
+            all.remove(&unused);
+        }
+        if all.len() >= CONTEXTS_MAX {
+            return Err(LogonError::Full);
+        }
+        let user = Arc::new(KerberosUser::new(name, token, &Client::at(client))?);
+        let context = Context { key, user, digest, until, window: Window::new().into(), used_at: Instant::now().into() };
+        all.insert(handle, Arc::new(context));
+        Ok(out)
+    }
+
+    /// Checks the header of a call under a context, and carries RPCSEC_GSS_DESTROY out.
+    pub(crate) fn verify(&self, header: &Header) -> Result<Verified, Refused> {
+        let unknown = Refused::Denied(AuthError::CredentialProblem);
+        let handle = header.handle[..].try_into().map(u128::from_be_bytes).map_err(|_| unknown)?;
+        let context = self.all.lock().get(&handle).cloned().ok_or(unknown)?;
+        let is_signed = header.signature.as_ref().is_some_and(|signature| context.key.verifies(&header.signed, signature));
+        if !is_signed || header.procedure == Procedure::ContinueInit {
+            return Err(unknown);
+        }
+        if header.number >= NUMBER_LIMIT || context.until <= now() {
+            return Err(Refused::Denied(AuthError::ContextProblem));
+        }
+        let service = SERVICES.into_iter().find(|(number, _)| *number == header.service);
+        let (_, security) = service.ok_or(Refused::Denied(AuthError::BadCredential))?;
+        if !context.window.lock().admit(header.number) {
+            return Err(Refused::Replay);
+        }
+        *context.used_at.lock() = Instant::now();
+        if header.procedure == Procedure::Destroy {
+            self.all.lock().remove(&handle);
+        }
+        Ok(Verified { context, number: header.number, security })
+    }
+
+    /// Frees the contexts whose tickets have ended, or all if the cluster has left its domain.
+    pub(crate) fn sweep(&self, has_domain: bool) {
+        let now = now();
+        self.all.lock().retain(|_, context| has_domain && context.until > now);
+    }
+}
