@@ -58,7 +58,13 @@ impl Compound {
             }
             return Err(status);
         }
-        let id = client.states.lock().advance_locks(own, &file);
+        let id = {
+            // The owner's former locks had this stateid too, so the client may just have freed it.
+            let mut states = client.states.lock();
+            states.add_locks(own, &open)?;
+            states.lock_owner(own, &file, name.as_deref());
+            states.advance_locks(own, &file)
+        };
         self.tell_state(id)
     }
 

@@ -339,7 +339,10 @@ impl Compound {
         client.states.lock().check(id, &file)?;
         Status::LOCKS_HELD
             .when(!id.is_of_locks() || self.life.service.has_locks(file.clone(), client.owner(id.lock_owner())).await?)?;
-        client.states.lock().free_locks(id, &file, true);
+        // A LOCK of the same owner may have advanced the stateid meanwhile.
+        let mut states = client.states.lock();
+        states.check(id, &file)?;
+        states.free_locks(id, &file, true);
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! Byte-range locks (RFC 8881, 9, 18.10 to 18.12, 20.11).
 
-use crate::client::{CALLED_BACK, Reply};
+use crate::client::{CALLED_BACK, Connection, Reply};
 use crate::numbers::{BOTH, CallbackOp, Op, READ, Status};
 use crate::ops::{Open, Range, StateId, close, exclusive, op, open, shared};
 use crate::stage::Stage;
@@ -96,4 +96,19 @@ fn a_client_that_waits_is_called_when_the_lock_is_free() {
     call.end();
     waiter.on(&made.file, waiting).ok();
     assert_eq!(in_the_way(holder.on(&made.file, shared(0, 1).test("holder"))), exclusive(0, 1));
+}
+
+/// Linux frees a stateid in the background after an unlock, and reuses the owner's name at once.
+#[test]
+fn a_late_free_of_a_stateid_leaves_the_next_lock_of_its_owner_usable() {
+    let stage = Stage::new();
+    let (mut client, mut beside) = (stage.client("one"), Connection::to(stage.address));
+    let (made, range) = (client.create("file"), exclusive(0, 1));
+    let mut locks = client.on(&made.file, range.lock(made.state, "owner")).ok().state();
+    for round in 1..=50 {
+        let unlocked = client.on(&made.file, range.unlock(locks)).ok().state();
+        beside.send(&[client.sequence(1, round, false), op(Op::FreeStateId).state(unlocked)]);
+        locks = client.on(&made.file, range.lock(made.state, "owner")).ok().state();
+        beside.receive();
+    }
 }
