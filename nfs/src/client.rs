@@ -7,13 +7,14 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use files::budget::Charged;
-use files::{Error, KerberosUser, Origin, Service, SessionTraffic};
+use files::{Error, KerberosUser, NfsSecurity, Origin, Service, SessionTraffic};
 use futures::{StreamExt, TryStreamExt, stream};
 use lease::{ByteRange, ConnectionId, CreateGuid, NfsClient, NfsOwner, NfsOwnerId, Rejection, SessionId};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::credential::Credential;
 use crate::lock_wait::{Waits, is_stand_in};
 use crate::repeats::Repeats;
 use crate::roaming::is_exported;
@@ -136,6 +137,8 @@ pub(crate) struct Client {
     renewed: Mutex<Instant>,
     /// The users who have sent requests with Kerberos. Each lasts as long as a context or an open.
     users: Mutex<Vec<Weak<KerberosUser>>>,
+    /// The level of the last request that was not the machine's own.
+    pub(crate) security: Mutex<NfsSecurity>,
     /// The machine that is charged for this client's state.
     pub(crate) machine: Arc<files::budget::Client>,
     _charged: Vec<Charged>,
@@ -166,6 +169,7 @@ impl Client {
             traffic: SessionTraffic::default(),
             renewed: since.into(),
             users: Mutex::default(),
+            security: Mutex::default(),
             machine,
             _charged: charged,
         })
@@ -179,7 +183,12 @@ impl Client {
         self.principal().address
     }
 
-    pub(crate) fn note_user(&self, user: &Arc<KerberosUser>) {
+    pub(crate) fn note_sender(&self, sender: &Credential) {
+        if sender.user().is_some_and(|user| user.is_machine()) {
+            return;
+        }
+        *self.security.lock() = sender.proof().security;
+        let Some(user) = sender.user() else { return };
         let mut users = self.users.lock();
         if users.iter().all(|known| known.as_ptr() != Arc::as_ptr(user)) {
             users.retain(|known| known.upgrade().is_some_and(|known| known.sid != user.sid));
@@ -191,7 +200,7 @@ impl Client {
     /// The users in `tenure session list`: the proven people, or else the machine.
     pub(crate) fn listed_users(&self) -> String {
         let users: Vec<_> = self.users.lock().iter().filter_map(Weak::upgrade).collect();
-        let mut names: Vec<&str> = users.iter().filter(|user| !user.is_machine()).map(|user| &*user.name).collect();
+        let mut names: Vec<&str> = users.iter().map(|user| &*user.name).collect();
         names.sort_unstable();
         if names.is_empty() { format!("nfs:{}", self.address()) } else { names.join(",") }
     }

@@ -202,7 +202,7 @@ impl Compound {
         let (turn, highest) = (session.slots.begin(request, self.credential.proof())?, session.limits.slots - 1);
         session.client.renew();
         session.client.minor_version.store(head.minor_version, Ordering::Relaxed);
-        self.credential.user().inspect(|user| session.client.note_user(user));
+        session.client.note_sender(&self.credential);
         self.bind(session.id);
         self.out.fixed(&session.id).u32(request.number).u32(request.slot).u32(highest).u32(highest);
         self.out.u32(session.back.flags() | session.client.states.lock().flags());

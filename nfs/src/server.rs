@@ -224,6 +224,8 @@ impl Clients {
         let Some(life) = self.life() else { return Vec::new() };
         let name = |share: &u64| Some(life.service.shares.with_id(*share)?.config().name.clone());
         let entry = |client: Arc<crate::client::Client>| {
+            let security = *client.security.lock();
+            let mechanism_from = |least| if security >= least { "Kerberos".to_owned() } else { String::new() };
             Some(pb::SessionEntry {
                 id: client.session()?.get(),
                 user: client.listed_users(),
@@ -233,7 +235,8 @@ impl Clients {
                 dialect: format!("NFSv4.{}", client.minor_version.load(Ordering::Relaxed)),
                 opens: client.states.lock().opens.len() as u64,
                 age_seconds: client.since.elapsed().as_secs(),
-                ..pb::SessionEntry::default()
+                signing: mechanism_from(NfsSecurity::Krb5i),
+                cipher: mechanism_from(NfsSecurity::Krb5p),
             })
         };
         life.all_clients().into_iter().filter_map(entry).collect()

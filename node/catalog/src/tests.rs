@@ -328,6 +328,17 @@ fn an_exported_network_takes_the_options_of_etc_exports() {
 }
 
 #[test]
+fn homes_and_encrypted_shares_are_exported_only_with_kerberos() {
+    let mut table = Table::after(&["share add a path=/srv/a/%U nfs=10.0.0.0/8 nfs_security=krb5i"]);
+    for wrong in ["nfs_security=", "nfs_security=sys", "encrypt=true"] {
+        assert!(table.run(&format!("share set a {wrong}")).unwrap_err().contains("needs nfs_security="), "{wrong}");
+    }
+    table.run("share set a encrypt=true nfs_security=krb5p").unwrap();
+    let share = Record::find(table.0.catalog(), Kind::Share, "a").unwrap();
+    assert_eq!(super::needed_level(&share), Some(("nfs_security", lease::NFS_KERBEROS_SINCE)));
+}
+
+#[test]
 fn a_second_user_with_one_uid_gets_a_warning() {
     let table = Table::after(&["user add bob uid=1002"]);
     for (uid, warnings) in [("1002", 1), ("1003", 0)] {
