@@ -265,7 +265,7 @@ impl Compound {
             Operation::ReclaimComplete { .. } => {
                 Status::COMPLETE_ALREADY.when(client.has_completed_reclaim.swap(true, Ordering::Relaxed))
             }
-            Operation::BackChannelControl(_) if !self.manages(&client) => Err(Status::WRONG_CRED),
+            Operation::BackChannelControl(_) if !self.may_manage(&client) => Err(Status::WRONG_CRED),
             Operation::BackChannelControl(program) => {
                 self.session.as_ref().map(|(session, _)| session.back.set_program(program)).ok_or(Status::OP_NOT_IN_SESSION)
             }

@@ -28,7 +28,7 @@ pub(crate) enum Credential {
     },
 }
 
-/// The facts that a request has proven. All requests with AUTH_SYS are alike in this.
+/// A request's proven user and level. AUTH_SYS proves no user.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Proof {
     pub(crate) user: Option<NonZeroU64>,
@@ -41,7 +41,11 @@ impl Proof {
     /// Anyone on the network can replace the operations of an unsigned request. So a principal's
     /// signed requests have a namespace of their own.
     pub(crate) fn namespace(self) -> u64 {
-        self.user.map_or(0, |user| user.get() & !3 | if self.security >= NfsSecurity::Krb5i { 3 } else { 1 })
+        // The table stores the result, so these bits must not change.
+        const KERBEROS: u64 = 1;
+        const SIGNED: u64 = 2;
+        let signed = if self.security >= NfsSecurity::Krb5i { SIGNED } else { 0 };
+        self.user.map_or(0, |user| user.get() & !SIGNED | KERBEROS | signed)
     }
 }
 
@@ -87,7 +91,7 @@ impl Credential {
 
     /// Ties a number that marks a repeated request to a proven user. Another user's request then
     /// cannot pass for the repeat, and so get the first user's new file.
-    pub(crate) fn personal(&self, number: u64) -> u64 {
+    pub(crate) fn tied_to_user(&self, number: u64) -> u64 {
         self.user().map_or(number, |user| user_digest(&user.sid, number).get())
     }
 

@@ -86,16 +86,16 @@ impl Verified {
 
     /// The arguments of the call. None if they were changed, or belong to another call.
     pub(crate) async fn arguments(&self, body: Reader) -> Option<Reader> {
-        self.compute(body.rest().len(), move |call| call.unprotect(body)).await
+        self.run_crypto(body.rest().len(), move |call| call.unprotect(body)).await
     }
 
     /// Gives a plain reply its verifier, and signs or encrypts the results.
     pub(crate) async fn reply(&self, plain: Vec<u8>) -> Vec<u8> {
-        self.compute(plain.len(), move |call| call.protect(plain)).await
+        self.run_crypto(plain.len(), move |call| call.protect(plain)).await
     }
 
     /// Runs the crypto for so many bytes. Users take turns on the threads for long messages.
-    async fn compute<T: Send + 'static>(&self, bytes: usize, work: impl FnOnce(&Verified) -> T + Send + 'static) -> T {
+    async fn run_crypto<T: Send + 'static>(&self, bytes: usize, work: impl FnOnce(&Verified) -> T + Send + 'static) -> T {
         static THREADS: LazyLock<Threads> =
             LazyLock::new(|| Threads::new(std::thread::available_parallelism().map_or(1, NonZero::get)));
         if self.security == NfsSecurity::Krb5 || bytes <= INLINE_BYTES_MAX {

@@ -73,7 +73,7 @@ impl Life {
     /// A share as the sender of a request sees it.
     pub(crate) fn view_for(&self, share: &Arc<Share>, sender: &Credential) -> Option<Arc<Share>> {
         let user = sender.user().map(Arc::as_ref);
-        // The domain in the node's file gives no SIDs to the ids that AUTH_SYS claims.
+        // Only requests with Kerberos use the domain in the node's file.
         let domain = user.and(self.domain.as_ref());
         share.for_nfs(Accounts { names: &self.config.names, users: &self.config.users, domain }, user)
     }

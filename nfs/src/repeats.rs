@@ -52,7 +52,7 @@ pub(crate) fn request_of(
     for part in [head.count(names[0].len()).as_slice(), names[0], names[1]] {
         hash.update(part);
     }
-    Some(NfsRequest::new(client.in_table(), sender.personal(hash.digest())))
+    Some(NfsRequest::new(client.in_table(), sender.tied_to_user(hash.digest())))
 }
 
 /// The changes of one client at this node.

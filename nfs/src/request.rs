@@ -1,4 +1,4 @@
-//! The way of a call from its credential to its reply.
+//! Checks a call's credential, runs the call, and protects its reply.
 
 use std::io;
 use std::sync::Arc;

@@ -101,12 +101,12 @@ impl NfsServer {
     /// Listens, and serves clients while `service` has an incarnation.
     #[expect(clippy::unused_async, reason = "programs await it, and it needs the runtime")]
     pub async fn start(config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> io::Result<NfsServer> {
-        NfsServer::start_in(None, config, service, pool)
+        NfsServer::start_with_domain(None, config, service, pool)
     }
 
     /// Like [`NfsServer::start`], with the domain in the node's file. Call it within the runtime.
     #[doc(hidden)]
-    pub fn start_in(
+    pub fn start_with_domain(
         domain: Option<Domain>,
         config: Config,
         service: watch::Receiver<Option<Arc<Service>>>,

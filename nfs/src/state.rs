@@ -360,7 +360,7 @@ impl States {
 
     /// Registers a stateid of locks, unless the client has it already.
     pub(crate) fn add_locks(&mut self, id: StateId, (file, owner): &OpenKey) -> Result<()> {
-        Status::DELAY.when(self.locks.len() >= LOCK_STATES_MAX)?;
+        Status::DELAY.when(self.locks.len() >= LOCK_STATES_MAX && !self.locks.contains_key(&(file.clone(), id.other)))?;
         if let Entry::Vacant(free) = self.locks.entry((file.clone(), id.other)) {
             free.insert(LockState {
                 number: None,

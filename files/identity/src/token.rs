@@ -15,7 +15,7 @@ pub struct Token {
     uid: Option<u32>,
     /// The first is the primary group.
     gids: Vec<u32>,
-    /// The user who has logged the session on, if its client has made it anonymous since.
+    /// The user who has logged on, if the session is anonymous since, or if that user is squashed.
     logon: Option<Box<Token>>,
     member: OfDomain,
     only_reads: bool,
@@ -67,6 +67,13 @@ impl Token {
     #[must_use]
     pub fn made_anonymous(self) -> Token {
         if self.is_anonymous() { self } else { Token { logon: Some(Box::new(self)), ..Token::anonymous() } }
+    }
+
+    /// The token of an account to which a share squashes a user. The share's lists bind both.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn standing_in_for(self, user: Token) -> Token {
+        Token { logon: Some(Box::new(user)), ..self }
     }
 
     /// This token, and that of the user who has logged its session on, if that differs.

@@ -13,6 +13,16 @@ use super::host::{self, ask_host};
 /// How long a client that reads an ACL waits for the host's SIDs.
 const SIDS_WITHIN: Duration = Duration::from_secs(5);
 
+/// The reason why a user has no Unix ids.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NoIds {
+    #[error("the user has no uid, which Unix permissions need: {advice}")]
+    Unknown { advice: String },
+    /// The host's name service has failed, and may know the user later.
+    #[error("{0}")]
+    Outage(String),
+}
+
 /// The Unix ids of some SIDs: for a user the uid and the groups, and for a group its gid.
 ///
 /// A SID whose number is both has the gid and then the uid.
@@ -53,17 +63,17 @@ impl Ids {
     }
 
     /// The ids of a user whose token has no uid. A user of a domain keeps the domain's name, and so never becomes a local account.
-    pub(crate) async fn of_user_on_host(&self, token: &Token, user: &str) -> Result<OfHost, String> {
+    pub(crate) async fn of_user_on_host(&self, token: &Token, user: &str) -> Result<OfHost, NoIds> {
         let (sid, name) = (token.user(), user.to_owned());
-        let missing = |advice: &str| format!("the user has no uid, which Unix permissions need: {advice}");
+        let missing = |advice: &str| NoIds::Unknown { advice: advice.to_owned() };
         match self.accounts().domain().filter(|_| !token.domain_groups().is_empty()) {
             Some(_) if self.has_map() => Err(missing(&format!("the id map has none for {sid}; see tenure idmap show"))),
             Some(domain) => {
-                let ids = host::of_member(&domain, token, user).await?;
+                let ids = host::of_member(&domain, token, user).await.map_err(NoIds::Outage)?;
                 ids.ok_or_else(|| missing("set an id map with tenure idmap set, or make the user known to the host"))
             }
             None => {
-                let ids = ask_host(move || unix::ids_on_host(&name)).await?;
+                let ids = ask_host(move || unix::ids_on_host(&name)).await.map_err(NoIds::Outage)?;
                 let ids = ids.ok_or_else(|| {
                     missing(&format!("run tenure user set '{user}' uid=N gid=N, or make the user known to the host"))
                 })?;

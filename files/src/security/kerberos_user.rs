@@ -10,13 +10,13 @@ use identity::{Sid, Token};
 use lease::ShareId;
 use parking_lot::Mutex;
 
-use super::ids::Ids;
+use super::ids::{Ids, NoIds};
 use crate::budget::{Charged, Client, Kept, OverBudget};
 use crate::error::{Error, Result};
 use crate::share::Share;
 
-/// How long the host's ids for a user count. Each request of a client would ask again.
-const IDS_LAST: Duration = Duration::from_secs(10);
+/// How long the host's ids for a user are cached, so that not every request asks.
+const HOST_IDS_KEPT_FOR: Duration = Duration::from_secs(10);
 /// The memory of one group in a token, with the group's gid.
 const GROUP_BYTES: usize = 256;
 
@@ -64,28 +64,30 @@ impl KerberosUser {
     }
 
     /// Adds the host's ids to a token that has no uid.
-    async fn with_host_ids(&self, accounts: &Ids, token: &Token) -> Token {
+    async fn with_host_ids(&self, accounts: &Ids, token: &Token) -> Result<Token> {
         let mut known = self.of_host.lock().await;
-        if known.as_ref().is_none_or(|known| known.asked_at.elapsed() > IDS_LAST) {
+        if known.as_ref().is_none_or(|known| known.asked_at.elapsed() > HOST_IDS_KEPT_FOR) {
             let ids = match accounts.of_user_on_host(token, &self.name).await {
                 Ok(found) => found.into_iter().map(|(_, id)| id).collect(),
-                Err(why) if known.is_none() && !self.is_machine() => {
-                    tracing::warn!(user = self.name, why, "an NFS user is refused on shares with Unix permissions");
-                    Vec::new()
+                // A user who is at work keeps the ids. After a failover the client has to wait.
+                Err(why @ NoIds::Outage(_)) => {
+                    tracing::warn!(user = self.name, %why, "the host gives an NFS user no new ids");
+                    known.take().ok_or(Error::Unavailable)?.ids
                 }
-                // An outage of the name service must not fail the writes of a user who is at work.
                 Err(why) => {
-                    tracing::debug!(user = self.name, why, "the host gives an NFS user no new ids");
-                    known.take().map(|known| known.ids).unwrap_or_default()
+                    if !self.is_machine() && known.as_ref().is_none_or(|known| !known.ids.is_empty()) {
+                        tracing::warn!(user = self.name, %why, "an NFS user is refused on shares with Unix permissions");
+                    }
+                    Vec::new()
                 }
             };
             *known = Some(HostIds { ids, asked_at: Instant::now() });
         }
-        match known.as_ref().map_or(&[][..], |known| &known.ids) {
+        Ok(match known.as_ref().map_or(&[][..], |known| &known.ids) {
             // Few directories give computers a uid, and a machine still has to mount the share.
             [] if self.is_machine() => token.clone().with_ids(&[UnixId::User(NOBODY), UnixId::Group(NOBODY)]).for_reading(),
             ids => token.clone().with_ids(ids),
-        }
+        })
     }
 }
 
@@ -95,14 +97,21 @@ impl Share {
     pub async fn kerberos_user_at(&self, client: IpAddr, user: &KerberosUser) -> Result<Arc<Token>> {
         let (config, accounts) = (self.config(), self.view.ids.as_ref().ok_or(Error::Unavailable)?);
         let (options, mut token) = (config.export_options(Some(client)), user.token(accounts));
-        if self.volume.is_unix() && config.unix.acting(&token, &[]).uid().is_none() && !options.squashes(NOBODY) {
-            token = Arc::new(Box::pin(user.with_host_ids(accounts, &token)).await);
+        let lacks_ids =
+            || config.unix.acting(&token, &[]).uid().is_none() || config.unix.forces_only_members && token.uid().is_none();
+        if self.volume.is_unix() && lacks_ids() && !options.squashes(NOBODY) {
+            token = Arc::new(Box::pin(user.with_host_ids(accounts, &token)).await?);
         }
         if options.squashes(token.uid().unwrap_or(NOBODY)) {
             let anonymous = accounts.token_of(&[UnixId::User(options.uid(0)), UnixId::Group(options.gid(0))]);
             // The share's lists go on binding the real user.
             let listed = config.write.iter().chain(&config.allow).chain([&config.deny_write, &config.read, &config.deny]).flatten();
-            token = Arc::new(listed.filter(|sid| token.is(sid.as_bytes())).fold(anonymous, Token::with_group));
+            token = Arc::new(
+                listed
+                    .filter(|sid| token.is(sid.as_bytes()))
+                    .fold(anonymous, Token::with_group)
+                    .standing_in_for(Token::clone(&token)),
+            );
         }
         Ok(if options.read_only { Arc::new(Arc::unwrap_or_clone(token).for_reading()) } else { token })
     }

@@ -11,9 +11,10 @@ use super::{Share, View, top};
 use crate::rules::{NfsSecurity, is_variable};
 use crate::security::{Ids, KerberosUser};
 use crate::service::Service;
+use crate::{Error, FileError};
 
 /// NFS has no tree connect, so the node looks after a user's folder and quota at this interval.
-const PREPARED_FOR: Duration = Duration::from_secs(60);
+const PREPARE_EVERY: Duration = Duration::from_secs(60);
 
 impl Share {
     /// The share as an NFS request sees it. None if the share has homes, but demands no Kerberos.
@@ -58,10 +59,16 @@ impl Share {
     pub async fn prepare_home(&self, service: &Arc<Service>, user: &KerberosUser, token: &Token) -> crate::Result<()> {
         let (Some(home), config) = (&self.view.home, self.config()) else { return Ok(()) };
         let is_asked = config.make_folders || config.size.is_some() && service.enforces_sizes();
-        let is_prepared = user.homes_prepared.lock().get(&config.share).is_some_and(|at| at.elapsed() < PREPARED_FOR);
+        let is_prepared = user.homes_prepared.lock().get(&config.share).is_some_and(|at| at.elapsed() < PREPARE_EVERY);
         if is_asked && !is_prepared && !home.is_read_only_for(token) {
-            Box::pin(home.provide_top(service, token)).await?;
-            Box::pin(home.limit_size(service)).await;
+            match Box::pin(home.provide_top(service, token)).await {
+                Ok(()) => Box::pin(home.limit_size(service)).await,
+                // A lasting fault must not keep the user from the rest of the mount.
+                Err(Error::File(error)) if !matches!(error, FileError::Busy | FileError::Unavailable | FileError::Exhausted) => {
+                    tracing::warn!(share = config.name, user = user.name, %error, "cannot make the folder of an NFS user");
+                }
+                Err(error) => return Err(error),
+            }
             user.homes_prepared.lock().insert(config.share, Instant::now());
         }
         Ok(())

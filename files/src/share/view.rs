@@ -109,8 +109,10 @@ impl Share {
             if config.unix.acting(client.token, &[]).uid().is_none()
                 || config.unix.forces_only_members && client.token.uid().is_none() && !client.token.is_anonymous()
             {
-                view.of_host =
-                    Box::pin(ids.of_user_on_host(client.token, client.user)).await.map_err(NotConnected::NoIdentity)?.into();
+                view.of_host = Box::pin(ids.of_user_on_host(client.token, client.user))
+                    .await
+                    .map_err(|why| NotConnected::NoIdentity(why.to_string()))?
+                    .into();
             }
             view.ids = Some(ids);
         }
@@ -156,7 +158,7 @@ impl Share {
         let Some(ids) = self.view.ids.as_ref().filter(|_| is_due) else { return };
         match ids.of_user_on_host(token, user).await {
             Ok(renewed) => *self.view.of_host.lock() = renewed,
-            Err(why) => tracing::warn!(user, why, "a user who has logged on again gets no gids for new groups"),
+            Err(why) => tracing::warn!(user, %why, "a user who has logged on again gets no gids for new groups"),
         }
     }
 

@@ -43,7 +43,7 @@ impl Compound {
         if !id.is_anonymous() {
             let key = self.client()?.states.lock().check(id, &inode.key())?;
             if let Some(open) = self.open_of(&inode, &key, access)? {
-                return self.check_use(caller, &inode, &key, access).await.map(|()| open);
+                return self.check_opener_or_rights(caller, &inode, &key, access).await.map(|()| open);
             }
             // A client may read the rest of a page that it writes in part, if its user may read.
             Status::OPENMODE.when(access == WRITE)?;

@@ -136,11 +136,11 @@ impl Compound {
         let (client, file) = (self.client()?, self.key()?);
         // The cache serves all users of the client, and some of them may not reach the file.
         let export = self.current()?.export.as_ref();
-        let is_for_all =
+        let may_use_cache =
             export.is_some_and(|export| !export.share.is_above_homes() && export.share.config().lists_admit(&export.token));
         let steady = {
             let delegations = &client.states.lock().delegations;
-            let steady = delegations.steady(&file, share).filter(|_| is_for_all);
+            let steady = delegations.steady(&file, share).filter(|_| may_use_cache);
             if let Some(kept) = steady.and_then(|steady| delegations.attributes(steady)) {
                 return Ok(kept);
             }

@@ -108,7 +108,7 @@ impl Compound {
                 let slot = self.life.service.shares.named(&name.host_text()).ok_or(Status::DELAY)?;
                 let share = self.exported(slot.config().share.get(), &self.credential)?;
                 let mut top = share.top_inode(caller).await?.attributes(caller).await?;
-                if !self.meets(share.config().nfs_security) {
+                if !self.meets_level(share.config().nfs_security) {
                     top = files::posix::InodeAttributes { id: top.id, ..of_root() };
                 }
                 sources.push(Some(source(&share, top, (None, [0; 3]))));

@@ -40,7 +40,7 @@ impl Compound {
             Status::NO_GRACE.when(!self.life.service.has_locks(file.clone(), client.owner(own.lock_owner())).await?)?;
         }
         let (key, needed) = (client.states.lock().check(id, &file)?, if range.exclusive { WRITE } else { READ });
-        self.check_use(caller, &inode, &key, needed).await?;
+        self.check_opener_or_rights(caller, &inode, &key, needed).await?;
         let (open, name) = {
             let mut states = client.states.lock();
             let access = states.opens.get(&key).map_or(0, |state| state.modes().0);
@@ -59,7 +59,7 @@ impl Compound {
             return Err(status);
         }
         let id = {
-            // The owner's former locks had this stateid too, so the client may just have freed it.
+            // A concurrent FREE_STATEID may have removed the record, so it is added again.
             let mut states = client.states.lock();
             states.add_locks(own, &open)?;
             states.lock_owner(own, &file, name.as_deref());

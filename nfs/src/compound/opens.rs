@@ -150,7 +150,7 @@ impl Compound {
         let (client, wanted) = (self.client()?, modes(asked.access, asked.deny)?);
         // Another client may choose the same verifier.
         let own = |verifier: u64| {
-            (u128::from(client.id.number >> 8) << 64 | u128::from(self.credential.personal(verifier))).to_be_bytes()
+            (u128::from(client.id.number >> 8) << 64 | u128::from(self.credential.tied_to_user(verifier))).to_be_bytes()
         };
         let mut verifier = how.verifier.map(own);
         let stored =
@@ -262,7 +262,7 @@ impl Compound {
         let mut state = client.states.lock().opens.get(&key).cloned().ok_or(Status::BAD_STATEID)?;
         let (held, fits) = (state.modes(), |part: &Part| (part.access | wanted.0, part.deny | wanted.1) == wanted);
         Status::INVAL.when(held != (held.0 | wanted.0, held.1 | wanted.1))?;
-        let opener = state.parts.first().and_then(|part| part.opener.clone());
+        let opener = self.current()?.export.as_ref().map(|export| Arc::clone(&export.credential));
         state.parts.retain(fits);
         let mut is_covered = state.modes() == wanted && state.parts.iter().any(|part| part.other == state.other);
         if !is_covered {

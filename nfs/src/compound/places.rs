@@ -127,7 +127,7 @@ impl Compound {
     pub(super) async fn export(&self, id: u64, credential: Arc<Credential>) -> Result<Export> {
         let share = self.exported(id, &credential)?;
         let token = credential.token_on(&share, self.peer.client.ip()).await?;
-        if let Some(user) = credential.user().filter(|_| self.meets(share.config().nfs_security)) {
+        if let Some(user) = credential.user().filter(|_| self.meets_level(share.config().nfs_security)) {
             share.prepare_home(&self.life.service, user, &token).await?;
         }
         Ok(Export { share, token, credential, is_for_cleanup: false })

@@ -8,6 +8,7 @@ use files::{AccessMask, Caller, NfsSecurity};
 
 use super::Compound;
 use super::places::{Export, stale};
+use crate::attributes::ACL;
 use crate::client::Client;
 use crate::credential::Credential;
 use crate::decode::{OnFile, Operation, Place, StateProtection};
@@ -20,7 +21,7 @@ use crate::status::{Result, Status};
 use crate::xdr::{Reader, Writer};
 
 /// The operations that only the principal who has registered a client may send.
-const OF_MACHINE: [Op; 6] =
+const NEED_MACHINE_CREDENTIAL: [Op; 6] =
     [Op::BackchannelCtl, Op::BindConnToSession, Op::ExchangeId, Op::CreateSession, Op::DestroySession, Op::DestroyClientId];
 /// The operations with which a machine gives up the state of a user, whose ticket may have ended.
 const CLEANUP: [Op; 6] = [Op::Close, Op::OpenDowngrade, Op::LockU, Op::DelegReturn, Op::TestStateId, Op::FreeStateId];
@@ -31,7 +32,7 @@ const AT_ANY_LEVEL: [Op; 6] = [Op::PutFh, Op::PutPubFh, Op::PutRootFh, Op::Resto
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Purpose {
     /// PUTFH has to leave WRONGSEC to the next operation (RFC 8881, 2.6.3.1.1).
-    defers_refusal: bool,
+    next_op_checks_level: bool,
     /// The state that the COMPOUND gives up.
     released: Option<StateId>,
 }
@@ -41,13 +42,14 @@ impl Purpose {
     pub(super) fn of(mut rest: Reader) -> Purpose {
         let next = |rest: &mut Reader| rest.u32().ok().map(|code| Op::of(code, 2));
         let mut op = next(&mut rest);
-        let defers_refusal = op.is_none_or(|op| AT_ANY_LEVEL.contains(&op) || matches!(op, Op::Lookup | Op::LookupP | Op::Open));
+        let next_op_checks_level =
+            op.is_none_or(|op| AT_ANY_LEVEL.contains(&op) || matches!(op, Op::Lookup | Op::LookupP | Op::Open));
         // Linux asks for the attributes before it closes a file.
         if op == Some(Op::GetAttr) && rest.bitmap().is_ok() {
             op = next(&mut rest);
         }
         let cleanup = op.filter(|op| CLEANUP.contains(op)).and_then(|op| Operation::decode(op, &mut rest).ok());
-        Purpose { defers_refusal, released: cleanup.as_ref().and_then(released_by) }
+        Purpose { next_op_checks_level, released: cleanup.as_ref().and_then(released_by) }
     }
 }
 
@@ -62,7 +64,7 @@ fn released_by(operation: &Operation) -> Option<StateId> {
 }
 
 impl Compound {
-    pub(super) fn meets(&self, demanded: NfsSecurity) -> bool {
+    pub(super) fn meets_level(&self, demanded: NfsSecurity) -> bool {
         self.credential.proof().security >= demanded
     }
 
@@ -72,15 +74,28 @@ impl Compound {
         let is_allowed = if export.is_for_cleanup {
             op == Op::GetAttr || CLEANUP.contains(&op)
         } else {
-            self.meets(export.share.config().nfs_security)
+            self.meets_level(export.share.config().nfs_security)
         };
         Status::WRONGSEC.when(!is_allowed && !AT_ANY_LEVEL.contains(&op))?;
         Status::ACCESS.when(op != Op::SecInfo && !export.admits(op))?;
-        let Some(state) = released_by(operation).filter(|_| !export.is_for_cleanup) else { return Ok(()) };
+        if export.is_for_cleanup {
+            // Linux repeats its CLOSE without the GETATTR after this refusal.
+            let Operation::Place(Place::GetAttributes(wanted)) = operation else { return Ok(()) };
+            let meets_level = self.meets_level(export.share.config().nfs_security);
+            return Status::ACCESS.when(wanted & ACL != 0 || !meets_level && !self.has_state_on_file()?);
+        }
+        let Some(state) = released_by(operation) else { return Ok(()) };
         let (state, sender) = (self.meant(state, false)?, self.credential.proof().user);
         let Some(opener) = self.opener_of(state)?.and_then(|opener| opener.proof().user) else { return Ok(()) };
         // A client without SP4_MACH_CRED may have one open for all its users.
         Status::WRONG_CRED.when(sender != Some(opener) && (sender.is_none() || self.client()?.id.has_machine_credential()))
+    }
+
+    /// True if the client has an open or a delegation of the current file.
+    fn has_state_on_file(&mut self) -> Result<bool> {
+        let (client, file) = (self.client()?, self.key()?);
+        let states = client.states.lock();
+        Ok(states.of_file(&file).next().is_some() || states.delegations.of_file(&file).into_iter().next().is_some())
     }
 
     /// PUTFH for a file of a share. The handle is the current one already.
@@ -88,9 +103,9 @@ impl Compound {
         let export = self.export(share, Arc::clone(&self.credential)).await?;
         let (config, client) = (export.share.config(), self.client()?);
         self.current()?.export = Some(export);
-        let is_of_machine = client.id.has_machine_credential() && self.manages(&client);
+        let is_of_machine = client.id.has_machine_credential() && self.may_manage(&client);
         let Some(state) = self.purpose.released.filter(|_| is_of_machine) else {
-            return if self.purpose.defers_refusal { Ok(()) } else { self.check_level(&config) };
+            return if self.purpose.next_op_checks_level { Ok(()) } else { self.check_level(&config) };
         };
         // The share may refuse the machine's own account, so the machine acts as the state's user.
         let user = self.opener_of(state)?.filter(|opener| opener.user().is_some());
@@ -98,9 +113,9 @@ impl Compound {
         self.current().map(|current| current.export = Some(Export { is_for_cleanup: true, ..export }))
     }
 
-    /// Logs a refusal in the share's audit log.
+    /// Fails with WRONGSEC below the share's level, and audits that.
     pub(super) fn check_level(&self, share: &files::ShareSpec) -> Result<()> {
-        Status::WRONGSEC.when(!self.meets(share.nfs_security)).inspect_err(|status| self.log_refused_connect(share, *status))
+        Status::WRONGSEC.when(!self.meets_level(share.nfs_security)).inspect_err(|status| self.log_refused_connect(share, *status))
     }
 
     /// The sender of the OPEN behind a stateid of the current file. None after a failover, and for
@@ -114,19 +129,29 @@ impl Compound {
         Ok(states.check(id, &file).ok().and_then(|key| states.opens.get(&key)?.parts.first()?.opener.clone()))
     }
 
-    /// True if the sender's own OPEN has got this access, as far as Kerberos tells senders apart.
+    /// True if the sender's own OPEN has got this access. All AUTH_SYS senders count as one.
     pub(super) fn has_opened(&self, client: &Client, inode: &Inode, key: &OpenKey, access: u32) -> bool {
         let (sender, share) = (self.credential.proof().user, inode.share.config().share.get());
-        let is_own = |part: &Part| match part.opener.as_ref().and_then(|opener| opener.proof().user) {
-            None => sender.is_none(),
-            opener => opener == sender && part.access & access != 0 && part.share == share,
-        };
-        client.states.lock().opens.get(key).is_some_and(|state| state.parts.iter().any(is_own))
+        let opener = |part: &Part| part.opener.as_ref().and_then(|opener| opener.proof().user);
+        let is_own = |part: &Part| opener(part) == sender && part.access & access != 0 && part.share == share;
+        let lacks_kerberos = |part: &Part| sender.is_none() && opener(part).is_none();
+        client
+            .states
+            .lock()
+            .opens
+            .get(key)
+            .is_some_and(|state| state.parts.iter().any(is_own) || state.parts.iter().all(lacks_kerberos))
     }
 
     /// Fails unless the sender has made an open, or has the right to the access now.
     /// The table does not keep the user of an open, so only the right counts after a failover.
-    pub(super) async fn check_use(&self, caller: &mut Caller<'_>, inode: &Inode, key: &OpenKey, access: u32) -> Result<()> {
+    pub(super) async fn check_opener_or_rights(
+        &self,
+        caller: &mut Caller<'_>,
+        inode: &Inode,
+        key: &OpenKey,
+        access: u32,
+    ) -> Result<()> {
         if self.has_opened(&*self.client()?, inode, key, access) {
             return Ok(());
         }
@@ -136,14 +161,14 @@ impl Compound {
     }
 
     /// True if the sender may bind and end the sessions of a client.
-    pub(super) fn manages(&self, client: &Client) -> bool {
+    pub(super) fn may_manage(&self, client: &Client) -> bool {
         [0, self.credential.proof().namespace()].contains(&client.id.namespace)
     }
 
     /// True if a request may bring a new connection into a client's session. The id of a session
     /// travels in the clear, so the id alone proves nothing about a Kerberos client.
     pub(super) fn may_join(&self, client: &Client) -> bool {
-        self.manages(client) || !client.id.has_machine_credential() && client.address() == self.peer.client.ip()
+        self.may_manage(client) || !client.id.has_machine_credential() && client.address() == self.peer.client.ip()
     }
 
     /// Appends the state_protect4_r of EXCHANGE_ID.
@@ -151,7 +176,9 @@ impl Compound {
         let bits = |ops: &[Op]| ops.iter().map(|op| 1_u128 << op.code()).sum::<u128>();
         match asked {
             // Linux gives SP4_MACH_CRED up if the server enforces more than Linux has asked for.
-            Some(asked) => self.out.u32(1).bitmap(asked.enforced & bits(&OF_MACHINE)).bitmap(asked.allowed & bits(&CLEANUP)),
+            Some(asked) => {
+                self.out.u32(1).bitmap(asked.enforced & bits(&NEED_MACHINE_CREDENTIAL)).bitmap(asked.allowed & bits(&CLEANUP))
+            }
             None => self.out.u32(0),
         };
     }
@@ -161,7 +188,7 @@ impl Compound {
         let current = self.current()?.clone();
         // All files of a share have one level, so a refused sender gets an answer without a lookup.
         let may_look = current.export.is_none_or(|export| {
-            !export.is_for_cleanup && export.admits(Op::SecInfo) && self.meets(export.share.config().nfs_security)
+            !export.is_for_cleanup && export.admits(Op::SecInfo) && self.meets_level(export.share.config().nfs_security)
         });
         let mut named = None;
         if let Place::SecurityInfo(name) = operation {
@@ -176,7 +203,7 @@ impl Compound {
         let share = named.or(self.current.take().and_then(|current| current.export).map(|export| export.share.config()));
         let (least, has_kerberos) =
             (share.map_or(NfsSecurity::Sys, |share| share.nfs_security), self.life.kerberos_domain().is_some());
-        // A client takes the first flavor that it can use. That should be the operator's choice.
+        // A client takes the first flavor that it can use, so the share's own level comes first.
         let services = SERVICES.iter().filter(|(_, security)| has_kerberos && *security >= least);
         self.out.count(services.clone().count() + usize::from(least == NfsSecurity::Sys));
         if least == NfsSecurity::Sys {

@@ -62,7 +62,7 @@ impl Compound {
 
     /// Finds a session that the sender may bind or end.
     fn managed_session(&self, id: &SessionId) -> Result<Arc<Session>> {
-        Status::WRONG_CRED.when(self.life.sessions.lock().get(id).is_some_and(|session| !self.manages(&session.client)))?;
+        Status::WRONG_CRED.when(self.life.sessions.lock().get(id).is_some_and(|session| !self.may_manage(&session.client)))?;
         self.session_named(id)
     }
 
@@ -92,7 +92,7 @@ impl Compound {
     }
 
     async fn exchange_id(&mut self, verifier: u64, name: &[u8], flags: u32, protection: Option<StateProtection>) -> Result<()> {
-        Status::INVAL.when(protection.is_some() && !self.meets(NfsSecurity::Krb5i))?;
+        Status::INVAL.when(protection.is_some() && !self.meets_level(NfsSecurity::Krb5i))?;
         Status::INVAL.when(flags & !ASKED_FLAGS != 0)?;
         if !self.life.service.has_lasting_opens() {
             tracing::warn!(client = %self.peer.client, "an NFS client has to wait until the cluster follows rule level {}", lease::LASTING_SINCE);

@@ -21,14 +21,14 @@ use crate::xdr::{Reader, Writer};
 const CONTEXTS_MAX: usize = 131_072;
 /// For one user on one machine. Linux has a context for each level and each address of the server.
 const CONTEXTS_PER_USER_MAX: usize = 64;
-/// MAXSEQ.
-const NUMBER_LIMIT: u32 = 1 << 31;
+/// A context ends at this sequence number.
+const MAXSEQ: u32 = 1 << 31;
 const GSS_S_FAILURE: u32 = 13 << 16;
 
 #[derive(Debug)]
 pub(super) struct Context {
     pub(super) key: GssKey,
-    /// The user's record has the charge for the context.
+    /// The `KerberosUser` holds this context's memory charge.
     pub(super) user: Arc<KerberosUser>,
     pub(super) digest: NonZeroU64,
     /// The end of the ticket, in seconds since 1970.
@@ -80,11 +80,11 @@ impl Contexts {
 
         let mut all = self.all.lock();
         let own = all.range(first..=first | u128::from(u64::MAX));
-        // A machine that restarts destroys none of its contexts.
+        // A restarted machine leaves its contexts behind, so the least recently used one goes.
         if (own.clone().count() >= CONTEXTS_PER_USER_MAX || all.len() >= CONTEXTS_MAX)
-            && let Some((&unused, _)) = own.min_by_key(|(_, context)| *context.used_at.lock())
+            && let Some((&oldest, _)) = own.min_by_key(|(_, context)| *context.used_at.lock())
         {
-            all.remove(&unused);
+            all.remove(&oldest);
         }
         if all.len() >= CONTEXTS_MAX {
             return Err(LogonError::Full);
@@ -104,7 +104,7 @@ impl Contexts {
         if !is_signed || header.procedure == Procedure::ContinueInit {
             return Err(unknown);
         }
-        if header.number >= NUMBER_LIMIT || context.until <= now() {
+        if header.number >= MAXSEQ || context.until <= now() {
             return Err(Refused::Denied(AuthError::ContextProblem));
         }
         let service = SERVICES.into_iter().find(|(number, _)| *number == header.service);

@@ -8,7 +8,7 @@ use identity::fuzz::token_of;
 
 use crate::client::{CALLED_BACK, Client, Connection, TERMS, Terms, exchange_id};
 use crate::gss::{Context, DATA, DESTROY, KRB5, KRB5I, KRB5P, RPCSEC_GSS};
-use crate::numbers::{BOTH, FILE_SYNC, Op, Status, attr};
+use crate::numbers::{BOTH, FILE_SYNC, Op, READ, Status, WRITE, attr};
 use crate::ops::{ANONYMOUS, close, exclusive, link, lookup, mkdir, mode, op, open, put, read, remove, rename, set, write};
 use crate::stage::{LEASE_TIME, OTHER, SHARE, Stage, until};
 use crate::xdr::{Reader, Xdr, xdr};
@@ -186,6 +186,18 @@ fn a_machine_closes_the_files_of_its_users_and_cannot_read_them() {
     let reply =
         client.compound(&[put(&made.file), op(Op::GetAttr).bitmap(&[attr::SIZE]), close(made.state), read(ANONYMOUS, 0, 1)]);
     assert_eq!((reply.status, reply.count), (Status::WrongSec, 5));
+    let without_open = client.compound(&[put(&made.file), op(Op::GetAttr).bitmap(&[attr::SIZE]), close(made.state)]);
+    assert_eq!((without_open.status, without_open.count), (Status::Access, 3));
+}
+
+#[test]
+fn auth_sys_cannot_write_through_the_open_of_a_kerberos_user_by_joining_it() {
+    let stage = demanding(NfsSecurity::Sys);
+    let mut client = workstation(&stage, TERMS);
+    let made = client.open(&open("file", WRITE).unchecked(&mode(0o644)));
+    client.connection.context = None;
+    let joined = client.open(&open("file", READ));
+    assert_eq!(client.on(&made.file, write(joined.state, 0, FILE_SYNC, "x")).status, Status::Access);
 }
 
 #[test]

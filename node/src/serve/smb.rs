@@ -131,7 +131,7 @@ pub(super) async fn start(
     let Nfs { listen, lease_time, privileged_port } = config.nfs.unwrap_or(on_demand);
     let of_nfs = nfs::Config { listen, lease_time, privileged_port, cluster: config.cluster.clone(), names, users };
     let nfs = if config.nfs.is_some() {
-        let listening = nfs::NfsServer::start_in(domain, of_nfs, started.service(), pool);
+        let listening = nfs::NfsServer::start_with_domain(domain, of_nfs, started.service(), pool);
         listening.map_err(|error| Failure::Refused(format!("cannot listen on {listen} for NFS: {error}")))?
     } else {
         nfs::NfsServer::start_on_demand(domain, of_nfs, started.service(), pool)
