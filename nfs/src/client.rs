@@ -35,7 +35,8 @@ pub(crate) struct ClientId {
     /// The [namespace](crate::credential::Proof::namespace) of the client's principal. The server
     /// takes this part from a request's credential, so nobody else can name the client on any node.
     pub(crate) namespace: u64,
-    /// A clientid4: 40 bits of hash of the client's name and the server's address, 16 bits of hash of its verifier, and a counter.
+    /// A clientid4: 40 bits of hash of the client's name and the server's address, 16 bits of hash
+    /// of its verifier, and a counter.
     pub(crate) number: u64,
 }
 

@@ -1,4 +1,5 @@
-//! The server of a node for NFS 4.1 and 4.2 (RFC 8881, RFC 7862), over TCP with AUTH_SYS or Kerberos. It is a second front end on the file service.
+//! The server of a node for NFS 4.1 and 4.2 (RFC 8881, RFC 7862), over TCP with AUTH_SYS or
+//! Kerberos. It is a second front end on the file service.
 //!
 //! | state | where it is | after a failover |
 //! | --- | --- | --- |

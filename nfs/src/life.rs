@@ -236,6 +236,7 @@ impl Life {
             self.contexts.sweep(self.kerberos_domain().is_some());
             for client in self.all_clients() {
                 self.sweep_delegations(&client);
+                self.recall_before_tickets_end(&client);
                 client.waits.lock().cancel_forgotten();
             }
             let kept_for =

@@ -171,6 +171,22 @@ impl Life {
         }
     }
 
+    /// Linux returns a delegation by sending the opens and locks under it, each with its user's
+    /// ticket. So the return has to come while all tickets are valid, or the locks would be lost.
+    pub(crate) fn recall_before_tickets_end(self: &Arc<Self>, client: &Arc<Client>) {
+        const ADOPTED_KEPT_FOR: Duration = Duration::from_secs(60);
+        let is_ending = self.contexts.has_ending_ticket(client.address());
+        // After a failover, the node does not know the tickets of idle users.
+        let recalls_adopted = client.id.namespace != 0 && client.since.elapsed() > ADOPTED_KEPT_FOR;
+        if is_ending || recalls_adopted {
+            let is_due = |held: &&Delegated| held.stage == Stage::Held && (is_ending || held.told_by.is_none());
+            let due: Vec<Other> = client.states.lock().delegations.iter().filter(is_due).map(|held| held.part.other).collect();
+            for other in due {
+                self.recall(client, other, true);
+            }
+        }
+    }
+
     /// Closes the files of idle delegations, and the revoked ones that the client has had time to free.
     pub(crate) fn sweep_delegations(self: &Arc<Self>, client: &Arc<Client>) {
         let (mut states, forgotten_after) = (client.states.lock(), self.config.lease_time * 2);

@@ -7,7 +7,14 @@ from harness.cluster import WORKS, Cluster
 from harness.domain_controller import DATABASE, PASSWORD, directory, sid, tool
 from harness.host import equal, folder, has, output, until
 
-from domain.member import JOIN, attribute, by_address, by_ticket, cluster_beside, new_ticket
+from domain.member import (
+    JOIN,
+    attribute,
+    by_address,
+    by_ticket,
+    cluster_beside,
+    new_ticket,
+)
 from domain.network import add_host, announced, name_server, silence, unplugged
 
 COMPUTERS = "CN=Computers,DC=example,DC=test"
@@ -85,7 +92,8 @@ def check_the_pool_is_registered_in_dns_and_no_other_server_loses_its_name() -> 
         has(said, "nas.example.test is registered", "leads to 10.0.0.99", "old.example.test. A 10.0.0.60", "files.elsewhere.test. A 10.0.0.60")
         equal((in_dns("nas"), in_dns("old")), ({"10.0.0.60"}, {"10.0.0.99"}))
         cluster.do("address", "add", "fd00::60/64")
-        join(cluster, "Administrator")
+        tool(f"dns add 10.0.0.10 example.test away NS ns.elsewhere.test -UAdministrator%{PASSWORD}")
+        has(join(cluster, "Administrator", "--host", "nas.away.example.test"), "nas.away.example.test is not registered")
         equal(in_dns("nas"), {"10.0.0.60", "fd00::60"})
 
 

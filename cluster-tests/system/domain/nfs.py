@@ -13,7 +13,7 @@ from harness import guest_calls
 from harness.cluster import NETWORK, Cluster
 from harness.domain_controller import NAS, PASSWORD, controller, kinit, sid, tool
 from harness.guest import Linux, booted
-from harness.host import each, equal, folder, until
+from harness.host import each, equal, folder, output, until
 from harness.kinds import exporting
 from harness.machines import V4, holders
 from harness.options import OPTIONS
@@ -153,6 +153,20 @@ class Steps:
             # Linux would ask again after 30 s.
             waiting.result(15)
 
+    def a_lock_outlasts_the_ticket_of_its_user(self) -> None:
+        (file := self.share("ending", "nfs_security=krb5i") / "file").touch()
+        file.chmod(0o666)
+        linux, (point, other) = self.linux, (self.linux.mount(f"{name}:/ending") for name in (NAS, SECOND))
+        tool(f"user create carol {PASSWORD}")
+        carol, tickets = number("carol"), folder("tickets") / "carol"
+        # Samba issues no service ticket in the last two minutes of a user's ticket.
+        kinit("carol", "-l", "140s", "-c", f"FILE:{tickets}")
+        linux.run(f"echo carol:x:{carol}:{carol}::/: >>/etc/passwd; install -m 600 -o {carol} {tickets} /run/tickets/krb5cc_{carol}")
+        linux.run(f"exec 3<>{point}/file; flock 3; sleep 600 >/dev/null 2>&1 </dev/null &", carol)
+        until("the ticket has ended", lambda: "ended" in output("sh", "-c", f"sleep 2; klist -s {tickets} || echo ended"), 300)
+        equal(linux.fails(f"exec 3<>{other}/file; flock -n 3", self.bob), "")
+        linux.run(f"pkill -u {carol} sleep")
+
     def locks_and_delegations_outlive_their_node(self) -> None:
         def until_counted() -> None:
             before = requests(linux, point, "LOCKU")
@@ -207,5 +221,6 @@ def check_a_workstation_of_the_domain() -> None:
                 steps.each_user_reaches_only_the_own_home,
                 steps.a_higher_level_binds_a_mounted_client,
                 steps.a_waiter_is_called_back,
+                steps.a_lock_outlasts_the_ticket_of_its_user,
             )
             each(steps.each_level_carries_data_as_the_real_user, *(further if OPTIONS.rounds > 1 else ()), steps.locks_and_delegations_outlive_their_node)

@@ -95,7 +95,7 @@ impl Compound {
     fn has_state_on_file(&mut self) -> Result<bool> {
         let (client, file) = (self.client()?, self.key()?);
         let states = client.states.lock();
-        Ok(states.of_file(&file).next().is_some() || states.delegations.of_file(&file).into_iter().next().is_some())
+        Ok(states.of_file(&file).next().is_some() || states.delegations.of_file(&file).is_some())
     }
 
     /// PUTFH for a file of a share. The handle is the current one already.

@@ -1,6 +1,6 @@
 //! Makes, finds and ends the contexts of RPCSEC_GSS (RFC 2203, 5.2 to 5.4).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::num::NonZeroU64;
@@ -23,6 +23,8 @@ const CONTEXTS_MAX: usize = 131_072;
 const CONTEXTS_PER_USER_MAX: usize = 64;
 /// A context ends at this sequence number.
 const MAXSEQ: u32 = 1 << 31;
+/// A ticket that ends within so many seconds ends soon. A client's clock may be 300 s ahead.
+const ENDS_SOON: u64 = 360;
 const GSS_S_FAILURE: u32 = 13 << 16;
 
 #[derive(Debug)]
@@ -33,6 +35,7 @@ pub(super) struct Context {
     pub(super) digest: NonZeroU64,
     /// The end of the ticket, in seconds since 1970.
     until: u64,
+    machine: IpAddr,
     window: Mutex<Window>,
     used_at: Mutex<Instant>,
 }
@@ -56,6 +59,8 @@ enum LogonError {
 pub(crate) struct Contexts {
     all: Mutex<BTreeMap<u128, Arc<Context>>>,
     hasher: RandomState,
+    /// The machines on which a user's ticket ends soon, as of the last sweep.
+    ending: Mutex<BTreeSet<IpAddr>>,
 }
 
 impl Contexts {
@@ -90,7 +95,15 @@ impl Contexts {
             return Err(LogonError::Full);
         }
         let user = Arc::new(KerberosUser::new(name, token, &Client::at(client))?);
-        let context = Context { key, user, digest, until, window: Window::new().into(), used_at: Instant::now().into() };
+        let context = Context {
+            key,
+            user,
+            digest,
+            until,
+            machine: host(client),
+            window: Window::new().into(),
+            used_at: Instant::now().into(),
+        };
         all.insert(handle, Arc::new(context));
         Ok(out)
     }
@@ -122,6 +135,15 @@ impl Contexts {
     /// Frees the contexts whose tickets have ended, or all if the cluster has left its domain.
     pub(crate) fn sweep(&self, has_domain: bool) {
         let now = now();
-        self.all.lock().retain(|_, context| has_domain && context.until > now);
+        let mut all = self.all.lock();
+        all.retain(|_, context| has_domain && context.until > now);
+        // A machine gets a new ticket from its keytab at any time.
+        let ending = all.values().filter(|context| context.until <= now + ENDS_SOON && !context.user.is_machine());
+        *self.ending.lock() = ending.map(|context| context.machine).collect();
+    }
+
+    /// True if the ticket of a user on this client ends soon.
+    pub(crate) fn has_ending_ticket(&self, client: IpAddr) -> bool {
+        self.ending.lock().contains(&host(client))
     }
 }

@@ -7,6 +7,7 @@ use identity::Sid;
 use identity::fuzz::token_of;
 
 use crate::client::{CALLED_BACK, Client, Connection, TERMS, Terms, exchange_id};
+use crate::delegations::{await_recall, delegated, give_back};
 use crate::gss::{Context, DATA, DESTROY, KRB5, KRB5I, KRB5P, RPCSEC_GSS};
 use crate::numbers::{BOTH, FILE_SYNC, Op, READ, Status, WRITE, attr};
 use crate::ops::{ANONYMOUS, close, exclusive, link, lookup, mkdir, mode, op, open, put, read, remove, rename, set, write};
@@ -262,4 +263,16 @@ fn a_handle_does_not_lead_into_the_home_of_another_user() {
     for operation in [read(made.state, 0, 1), read(ANONYMOUS, 0, 1), op(Op::GetAttr).bitmap(&[attr::SIZE])] {
         assert_eq!(client.on(&made.file, operation).status, Status::Access);
     }
+}
+
+#[test]
+fn a_delegation_is_recalled_while_each_user_of_its_machine_still_has_a_ticket() {
+    let stage = demanding(NfsSecurity::Krb5i);
+    stage.put("file", "data");
+    let mut client = workstation(&stage, CALLED_BACK);
+    let held = delegated(&mut client, "file", READ);
+    Context::create(stage.address, &token_of("carol", 200, true), KRB5I).unwrap();
+    await_recall(&mut client, &held);
+    give_back(&mut client, &held);
+    assert_eq!(client.open(&open("file", READ)).delegation, None);
 }

@@ -129,7 +129,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         Ok(connection)
     }
 
-    /// Makes a call, and returns its results. After any error but a fault, the connection is of no use.
+    /// Makes a call, and returns its results. After any error but a fault, the connection is of no
+    /// use.
     pub(crate) async fn call(&mut self, operation: u16, Writer(arguments): Writer) -> Result<Vec<u8>, CallError> {
         self.call = self.call.wrapping_add(1);
         let (mut left, mut request) = (arguments.len(), Vec::new());

@@ -188,7 +188,8 @@ impl Netlogon {
         Ok(slot.put(opened?, wanted))
     }
 
-    /// Opens a new channel with one of these passwords. Returns the controller that has accepted it.
+    /// Opens a new channel with one of these passwords. Returns the controller that has accepted
+    /// it.
     ///
     /// An open channel shows nothing: it outlasts a new password and the deletion of its account.
     pub async fn verify(&self, account: &Account, wanted: &Wanted, secrets: &[&Secret]) -> Result<String, Failure> {

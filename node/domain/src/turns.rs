@@ -1,8 +1,8 @@
 //! The order in which a node passes logons to the leader.
 //!
 //! A logon needs a place in several queues. A client has only a few logons in the queue of a
-//! domain, so clients take turns there. Each domain has its own queue, so the users of a domain that
-//! is down keep nobody else waiting.
+//! domain, so clients take turns there. Each domain has its own queue, so the users of a domain
+//! that is down keep nobody else waiting.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -132,7 +132,7 @@ async fn controllers(domain: &smb::domain::Domain) -> Vec<Result<Controller, Str
             let by_realm = async |why| find(&[domain.realm().to_lowercase()]).await.map_err(|_| why);
             vec![find(&[]).or_else(by_realm).await]
         }
-        named => join_all(named.chunks(1).map(|host| find(host))).await,
+        named => join_all(named.chunks(1).map(&find)).await,
     }
 }
 

@@ -12,7 +12,8 @@ use super::{Administrator, JoinPlan};
 
 /// The relative ids of Domain Admins and Enterprise Admins.
 const ADMINISTRATOR_GROUPS: [u32; 2] = [512, 519];
-/// An account from the machine account quota belongs to Domain Admins, but its creator keeps rights.
+/// An account from the machine account quota belongs to Domain Admins, but its creator keeps
+/// rights.
 const CREATOR: &str = "mS-DS-CreatorSID";
 const DESCRIPTOR: &str = "nTSecurityDescriptor";
 const GROUPS: &str = "tokenGroups";

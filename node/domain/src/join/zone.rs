@@ -17,6 +17,7 @@ const RECORDS: &str = "dnsRecord";
 const TOMBSTONED: &str = "dNSTombstoned";
 /// Types of records.
 const A: u8 = 1;
+const NS: u8 = 2;
 const CNAME: u8 = 5;
 const AAAA: u8 = 28;
 /// The version of a stored record, and the rank of one that belongs to its zone.
@@ -76,7 +77,7 @@ fn change_of(entry: Option<Entry<'_>>, pool: &[IpAddr]) -> Result<Option<String>
     let present: Vec<IpAddr> = entry.values(RECORDS).filter_map(|record| address_in(&record)).collect();
     if entry.text(TOMBSTONED).as_deref() == Some("TRUE") {
         Ok(Some(modification(&[step("replace", RECORDS, all), step("replace", TOMBSTONED, ["FALSE"])])))
-    } else if let Some(other) = present.iter().find(|address| !pool.contains(address)) {
+    } else if let Some(other) = present.first().filter(|_| !present.iter().any(|address| pool.contains(address))) {
         Err(NotRegistered::Taken(*other))
     } else if entry.values(RECORDS).any(|record| record.get(2..4) == Some(&[CNAME, 0])) {
         Err(NotRegistered::Alias)
@@ -87,8 +88,8 @@ fn change_of(entry: Option<Entry<'_>>, pool: &[IpAddr]) -> Result<Option<String>
 }
 
 impl Administrator {
-    /// Makes a DNS name of the cluster lead to the pool. A name that leads elsewhere stays as it is.
-    /// Without a pool, it only checks that the name has an address.
+    /// Makes a DNS name of the cluster lead to the pool. A name that leads elsewhere stays as it
+    /// is. Without a pool, it only checks that the name has an address.
     pub async fn register(&self, account: &Account, host: &str, pool: &[IpAddr]) -> Registration {
         let written = if pool.is_empty() { Ok(false) } else { self.write_records(account, host, pool).await };
         let found = async { Dns::new(Arc::default())?.addresses(host).await }.await;
@@ -100,9 +101,9 @@ impl Administrator {
             _ if pool.is_empty() => {
                 Some(format!("DNS has no address for {host}. Add the cluster's addresses there, so that clients can use Kerberos"))
             }
-            (Err(why), _) => Some(format!("{host} is not registered, because {why}. Enter into DNS: {entries}")),
+            (Err(why), _) => Some(format!("{host} is not registered, because {why}. In DNS it has to lead only to: {entries}")),
             (Ok(_), _) => Some(format!(
-                "on this machine, {host} does not lead to the pool yet. That can take some minutes. If another name server has the zone, enter there: {entries}"
+                "on this machine, {host} does not lead to exactly the pool's addresses. New records can take some minutes. Delete old ones; if another name server has the zone, enter there: {entries}"
             )),
         };
         Registration { is_added: matches!(written, Ok(true)), advice }
@@ -124,15 +125,27 @@ impl Administrator {
             Entry(&root.map_err(NotRegistered::Unreadable)?).text("rootDomainNamingContext").unwrap_or_else(|| domain.clone());
         let partitions =
             [format!("DC=DomainDnsZones,{domain}"), format!("DC=ForestDnsZones,{forest}"), format!("CN=System,{domain}")];
-        for (dot, _) in host.match_indices('.') {
+        let splits = host.match_indices('.').map(|(dot, _)| (&host[..dot], &host[dot + 1..]));
+        for (name, zone) in std::iter::once(("@", host)).chain(splits) {
             for partition in &partitions {
-                let zone = format!("DC={},CN=MicrosoftDNS,{partition}", &host[dot + 1..]);
+                let zone = format!("DC={zone},CN=MicrosoftDNS,{partition}");
                 if self.read_if_present(&zone).await?.is_some() {
-                    return Ok(format!("DC={},{zone}", &host[..dot]));
+                    return self.refuse_delegated(name, &zone).await.map(|()| format!("DC={name},{zone}"));
                 }
             }
         }
         Err(NotRegistered::NoZone)
+    }
+
+    /// Fails if the zone leaves the name, or a domain around it, to another name server.
+    async fn refuse_delegated(&self, name: &str, zone: &str) -> Result<(), NotRegistered> {
+        for name in std::iter::successors((name != "@").then_some(name), |name| Some(name.split_once('.')?.1)) {
+            let entry = self.read_if_present(&format!("DC={name},{zone}")).await?.unwrap_or_default();
+            if Entry(&entry).values(RECORDS).any(|record| record.get(2..4) == Some(&[NS, 0])) {
+                return Err(NotRegistered::NoZone);
+            }
+        }
+        Ok(())
     }
 
     async fn read_if_present(&self, place: &str) -> Result<Option<String>, NotRegistered> {

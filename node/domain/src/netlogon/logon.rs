@@ -25,7 +25,8 @@ pub(super) fn arguments(host: &str, computer: &str, logon: &pb::NetworkLogon) ->
     let pb::NetworkLogon { domain, user, workstation, challenge, response } = logon.clone();
     let half = |at: usize| challenge.get(at..).and_then(|bytes| Reader::new(bytes).u32()).unwrap_or_default();
     let length = u32::try_from(response.len()).unwrap_or_default() & 0xffff;
-    // NETLOGON_NETWORK_INFO. The numbers after the challenge are the lengths and the pointer of the response, whose bytes come last.
+    // NETLOGON_NETWORK_INFO. The numbers after the challenge are the lengths and the pointer of the
+    // response, whose bytes come last.
     let identity = [Counted(domain), Number(ANY_ACCOUNT), Null, Null, Counted(user), Counted(workstation)];
     let responses = [Number(half(0)), Number(half(4)), Number(length * 0x1_0001), Number(1), Number(0), Null];
     let arguments = Writer::default().structure(&[Text(format!("\\\\{host}"))]).structure(&[Text(computer.to_owned())]);

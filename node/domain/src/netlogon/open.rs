@@ -20,7 +20,8 @@ const OPEN_WITHIN: Duration = Duration::from_secs(5);
 const TRIED_MAX: usize = 6;
 /// The controllers that are tried if none answers a ping.
 const UNPINGED_MAX: usize = 200;
-/// How long a password may take to reach all controllers. By default, sites replicate every 3 hours.
+/// How long a password may take to reach all controllers. By default, sites replicate every 3
+/// hours.
 const REPLICATES_WITHIN: Duration = Duration::from_secs(24 * 3600);
 
 /// The Netlogon services of the controllers, the best first.

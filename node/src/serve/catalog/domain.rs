@@ -184,8 +184,8 @@ impl CatalogNode {
         }
     }
 
-    /// Makes a call with the leader's address, or with none if this node leads. The call is repeated
-    /// for some seconds while it ends with `Unavailable` or `DeadlineExceeded`.
+    /// Makes a call with the leader's address, or with none if this node leads. The call is
+    /// repeated for some seconds while it ends with `Unavailable` or `DeadlineExceeded`.
     async fn at_leader<T, F: Future<Output = Result<T, Status>>>(&self, call: impl Fn(Option<String>) -> F) -> Result<T, Status> {
         let mut deadline = None;
         loop {

@@ -95,7 +95,8 @@ impl FenceNode {
         }
         let member = self.coordinator.status().await.ok()?.members.into_iter().find(|member| member.node == node)?;
         let within = if member.reachable == Some(false) && !may_lose_power { UNREACHED_ANSWER_WITHIN } else { ANSWER_WITHIN };
-        // This call has its own connection, because a broken one of other calls would cause a fence.
+        // This call has its own connection, because a broken one of other calls would cause a
+        // fence.
         self.others.clone().keeping_connections().within(within).await_calls(&member.member.address, request).await.ok()
     }
 

@@ -134,7 +134,8 @@ impl CatalogNode {
         let own = if is_whole { self.own_domain().await.and_then(|domain| domain.with(DOMAIN_USERS)) } else { None };
         let (in_directory, others): (Vec<Sid>, Vec<Sid>) =
             sids.into_iter().chain(own).filter(|sid| map.lacks(sid)).partition(|sid| map.is_in_directory(sid));
-        // The SIDs may be those of several users, so a failure of one scheme must not skip the other.
+        // The SIDs may be those of several users, so a failure of one scheme must not skip the
+        // other.
         let mut assigned = Ok(catalog.clone());
         if !others.is_empty() {
             assigned = self.edit_ids(move |draft| Ok(draft.assign_slots(&others, &host_ids())?)).await;
