@@ -198,7 +198,11 @@ fn auth_sys_cannot_write_through_the_open_of_a_kerberos_user_by_joining_it() {
     let made = client.open(&open("file", WRITE).unchecked(&mode(0o644)));
     client.connection.context = None;
     let joined = client.open(&open("file", READ));
-    assert_eq!(client.on(&made.file, write(joined.state, 0, FILE_SYNC, "x")).status, Status::Access);
+    client.act_as("alice", KRB5P);
+    client.on(&made.file, set(ANONYMOUS, &mode(0o600))).ok();
+    client.connection.context = None;
+    let statuses = [ANONYMOUS, joined.state].map(|state| client.on(&made.file, write(state, 0, FILE_SYNC, "x")).status);
+    assert_eq!(statuses, [Status::Access; 2]);
 }
 
 #[test]
