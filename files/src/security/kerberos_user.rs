@@ -69,7 +69,7 @@ impl KerberosUser {
         if known.as_ref().is_none_or(|known| known.asked_at.elapsed() > HOST_IDS_KEPT_FOR) {
             let ids = match accounts.of_user_on_host(token, &self.name).await {
                 Ok(found) => found.into_iter().map(|(_, id)| id).collect(),
-                // A user who is at work keeps the ids. After a failover the client has to wait.
+                // Cached ids outlast an outage. Without any, the client is told to try again.
                 Err(why @ NoIds::Outage(_)) => {
                     tracing::warn!(user = self.name, %why, "the host gives an NFS user no new ids");
                     known.take().ok_or(Error::Unavailable)?.ids

@@ -242,7 +242,7 @@ impl Search<'_> {
         }
     }
 
-    /// The named controllers in the operator's order, or else all that DNS has.
+    /// The controllers that the operator has listed, in that order. Without a list, all in DNS.
     async fn of_domain(&self) -> Result<Vec<Server>, DnsError> {
         if self.wanted.named.is_empty() {
             return self.dns.servers(&format!("_ldap._tcp.dc._msdcs.{}.", self.wanted.realm.to_lowercase())).await;

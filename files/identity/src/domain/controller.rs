@@ -130,7 +130,8 @@ impl Controller {
         self.fetch_ldap_ticket().await.map(|()| self)
     }
 
-    /// Gets a first ticket as the computer account, with the newest key that the controller accepts.
+    /// Gets a first ticket as the computer account, with the newest key that the controller
+    /// accepts.
     pub async fn prove_key(&self, keytab: &Keytab) -> Result<(), String> {
         std::fs::write(self.folder.path().join("keytab"), keytab.bytes()).map_err(no_folder)?;
         let (account, file, mut outcome) = (keytab.account(), self.folder.path().join("version"), Ok(String::new()));
@@ -169,7 +170,7 @@ impl Controller {
         run(kvno, KERBEROS).await?;
         let (mut cache, by_host) = (std::fs::read(&file).map_err(no_folder)?, cached_name([&self.realm, "ldap", &self.host]));
         let start = cache.windows(by_host.len()).rposition(|name| name == by_host).ok_or("kvno has stored no ticket for LDAP")?;
-        // Kerberos knows no realm for an address, and so looks under the empty one.
+        // MIT Kerberos maps no address to a realm, so it looks the ticket up with an empty realm.
         cache.splice(start..start + by_host.len(), cached_name(["", "ldap", &address.to_string()]));
         std::fs::write(&file, cache).map_err(no_folder)
     }

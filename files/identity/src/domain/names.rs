@@ -223,7 +223,8 @@ impl Domain {
             *self.0.lookup_problem.lock() = Some(format!("no controller has answered within {PATIENCE:?}"));
         }
         self.cache().learn_own(&account);
-        // A logon name of the own domain can have any suffix, so it must not hide a trusted account.
+        // A logon name of the own domain can have any suffix, so it must not hide a trusted
+        // account.
         let has_suffix = |query: &Query| matches!(query, Query::Name { domain, .. } if domain.contains('.'));
         wanted.retain(|query| has_suffix(query) || self.cache().get(query).is_none());
         self.ask_trusts(&wanted).await;

@@ -27,7 +27,8 @@ impl Cache {
         self.found.get(query)?.0.clone()
     }
 
-    /// Notes that the directory has answered these queries, before its accounts are added. A name may have gone to another account, which a SID never does.
+    /// Notes that the directory has answered these queries, before its accounts are added. A name
+    /// may have gone to another account, which a SID never does.
     pub(in crate::domain) fn note_asked(&mut self, queries: &[&Query]) {
         for query in queries {
             self.add(self.get(query).filter(|_| matches!(query, Query::Sid(_))).as_ref(), vec![(*query).clone()]);
