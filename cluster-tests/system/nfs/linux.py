@@ -304,12 +304,12 @@ def check_smb_clients_use_the_same_files() -> None:
         linux.call((point / "afterwards").write_text, "goes on")
 
     def takes_entries(most: int, work: Callable[..., None], *arguments: object) -> None:
-        """It tries several times, because the nodes' own renewals go into the log too."""
+        """The nodes' renewals take an entry each second, which slow work cannot avoid."""
 
         def is_spared() -> bool:
-            before = cluster.metric(1, "applied_index")
+            begun, before = time.monotonic(), cluster.metric(1, "applied_index")
             linux.call(work, *arguments)
-            return cluster.metric(1, "applied_index") - before <= most
+            return cluster.metric(1, "applied_index") - before <= most + int(time.monotonic() - begun)
 
         until(f"{work.__name__} takes at most {most} entries of the log", is_spared)
 

@@ -226,7 +226,15 @@ impl Netlogon {
         let channel = opened.map_err(|failure| failure.to_string())?;
         let set = channel.set_password(&new.text).await;
         // A controller can change the password and answer with an error, so only a new channel tells.
-        match (open_at(&channel.service, account, new.secret.nt_hash().as_slice()).await, set) {
+        let hash = new.secret.nt_hash();
+        let mut verified = open_at(&channel.service, account, hash.as_slice()).await;
+        // A late request of a former leader, or of an abandoned attempt, can replace the new key.
+        for _ in 1..ATTEMPTS_MAX {
+            if set.is_ok() && matches!(verified, Err(Failure::Unreachable(_))) {
+                verified = open_at(&channel.service, account, hash.as_slice()).await;
+            }
+        }
+        match (verified, set) {
             (Ok(verified), _) => Ok(self.adopt(verified, wanted)),
             (Err(_), Err(why)) => Err(format!("{} has not taken it: {why}", channel.service.host)),
             (Err(failure), Ok(())) => Err(format!("{}: {failure}", channel.service.host)),

@@ -16,7 +16,7 @@ use tenure_domain::Wanted;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
-use super::{CatalogNode, ROUND, not_joined, wanted};
+use super::{CatalogNode, ROUND, not_joined, not_leading, wanted};
 use crate::serve::catalog::aside;
 
 /// The former passwords that the nodes keep. Each makes a ticket that no key opens a little dearer.
@@ -83,7 +83,9 @@ impl CatalogNode {
         let _alone = self.member.changing.lock().await;
         let own = account(&self.newest().await?).ok_or_else(not_joined)?;
         let is_done = id != 0 && own.change_id == id && own.pending.is_none();
-        let controller = if is_done { own.controller } else { self.change_password(&own, id).await? };
+        let changed = if is_done { Ok(own.controller) } else { self.change_password(&own, id).await };
+        // A new leader's channel ends this node's channel. The command then goes on at that leader.
+        let controller = changed.map_err(|status| if self.leads() { status } else { not_leading() })?;
         Ok(pb::ChangeAccountPasswordResponse { controller })
     }
 
