@@ -199,6 +199,18 @@ tests:
           - {labels: '{alertname="TenureShareFills", share="full", severity="warning"}', value: 1}
           - {labels: '{alertname="TenureShareFills", share="full", severity="critical"}', value: 1}
 
+  - name: A cluster stays degraded while its leader changes, and another recovers soon.
+    interval: 30s
+    input_series:
+      - {series: 'tenure_degraded{job="nas", instance="n1"}', values: "1x10 0x30"}
+      - {series: 'tenure_degraded{job="nas", instance="n2"}', values: "0x10 2x30"}
+      - {series: 'tenure_degraded{job="other", instance="n1"}', values: "1x10 0x30"}
+    promql_expr_test:
+      - expr: count by (alertname, job, severity) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="TenureDegraded", job="nas", severity="warning"}', value: 1}
+
   - name: The storage fails a request, and audit lines are lost; refusals and missing files are nothing.
     interval: 30s
     input_series:

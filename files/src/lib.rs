@@ -62,7 +62,9 @@ pub use security::KerberosUser;
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::{Connecting, NotConnected, Share};
 #[doc(hidden)]
-pub use shares::{Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Round, is_wanted, means_user};
+pub use shares::{
+    Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Round, is_at_or_below, is_wanted, means_user,
+};
 pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
 #[doc(hidden)]
 pub use special::{FOLDER_MARK, JUNCTION_MARK, SpecialFile, WINDOWS_TARGET, ea_bytes, reparse_tag};

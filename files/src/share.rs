@@ -3,6 +3,8 @@
 mod folders;
 mod homes;
 mod space;
+mod tops;
+mod usage;
 mod version;
 mod view;
 mod warnings;
@@ -13,10 +15,11 @@ use std::time::Duration;
 
 use identity::Token;
 use lease::SessionId;
-use parking_lot::RwLock;
-use storage::{Abilities, InlineCall, Journal, Setting, SmbPath, Volume};
+use parking_lot::{Mutex, RwLock};
+use storage::{Abilities, InlineCall, Journal, Quota, Setting, SmbPath, Volume};
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::tops::{entries_in, possible_tops};
 pub use self::view::{Connecting, NotConnected};
 pub(crate) use self::view::{View, top};
 pub(crate) use self::warnings::{Concern, Warnings};
@@ -36,6 +39,8 @@ pub(crate) struct Registration {
     pub(crate) traffic: Traffic,
     pub(crate) limiter: Limiter,
     pub(crate) warnings: Warnings,
+    /// The quota that binds all users of the share, as of the last review.
+    pub(crate) quota: Mutex<Option<Quota>>,
 }
 
 /// A share that is served.

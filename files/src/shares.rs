@@ -42,7 +42,7 @@ use tokio::sync::{Notify, watch};
 
 pub use self::calls::LateChange;
 pub(crate) use self::calls::{Call, Calls};
-pub use self::console::{ClusterOpen, ClusterSession, Console, is_wanted, means_user};
+pub use self::console::{ClusterOpen, ClusterSession, Console, is_at_or_below, is_wanted, means_user};
 pub use self::fencing::{Busy, FenceOrders};
 use self::list::List;
 pub use self::list::ShareSource;
@@ -235,6 +235,7 @@ impl Slot {
                 traffic,
                 limiter: crate::rate::Limiter::default(),
                 warnings: Warnings::default(),
+                quota: Mutex::default(),
             }),
             state: watch::Sender::new(State { undecided: true, problems, ..State::default() }),
             probes: Threads::new(PROBES_MAX),
@@ -269,9 +270,13 @@ impl Slot {
         self.registration.limiter.note_others(others);
     }
 
-    /// The space of its file system, if the node knows it.
+    /// The share's space within its quota, if the node knows it.
     pub fn space(&self) -> Option<pb::ShareSpace> {
-        self.state.borrow().space
+        let mut space = self.state.borrow().space?;
+        if let Some(quota) = *self.registration.quota.lock() {
+            (space.size_bytes, space.free_bytes) = (space.size_bytes.min(quota.size_bytes), space.free_bytes.min(quota.free_bytes));
+        }
+        Some(space)
     }
 
     /// Waits until the node serves the share or knows why it cannot. The error says why it does not serve it.

@@ -26,6 +26,7 @@ mod life;
 mod lock_wait;
 mod onc;
 mod op;
+mod open_files;
 mod recall;
 mod repeats;
 mod request;
@@ -39,6 +40,8 @@ mod xdr;
 pub use demo::DemoClient;
 #[doc(hidden)]
 pub use gss::fuzz::fuzz_gss;
+#[doc(hidden)]
+pub use open_files::ListedOpen;
 pub use server::{Clients, Config, NfsServer};
 
 /// The fuzz target: decodes a record as the server does. Returns the number of valid operations.

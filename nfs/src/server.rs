@@ -249,6 +249,12 @@ impl Clients {
         clients.iter().filter_map(|client| Some(client.traffic.report(client.session()?))).collect()
     }
 
+    /// The opens and delegations with an id above `after`, in any order.
+    #[doc(hidden)]
+    pub fn open_files(&self, after: u64) -> Vec<crate::ListedOpen> {
+        self.life().map(|life| life.open_files(after)).unwrap_or_default()
+    }
+
     /// The number of clients that have a session.
     pub fn count(&self) -> usize {
         self.life().map_or(0, |life| life.clients.lock().values().filter(|client| client.session().is_some()).count())

@@ -14,6 +14,17 @@ const FILES_IMPORTED: &str = "files-imported";
 const KEYTAB: &str = "domain.keytab";
 /// The record of the domain, without the keytab.
 const DOMAIN: &str = "domain";
+/// The addresses of the other members, one in each line.
+const OTHER_MEMBERS: &str = "other-members";
+
+/// The other members as the node has last noted them. None if the note cannot be read.
+pub(crate) fn other_members(data: &Path) -> Option<Vec<String>> {
+    Some(std::fs::read_to_string(data.join(OTHER_MEMBERS)).ok()?.lines().map(str::to_owned).collect())
+}
+
+pub(crate) fn note_other_members(data: &Path, addresses: &[String]) -> io::Result<()> {
+    replace(&data.join(OTHER_MEMBERS), addresses.join("\n").as_bytes(), 0o644)
+}
 
 /// True if the node has seen that the catalog has replaced the shares, users and addresses in its files.
 pub(crate) fn files_imported(data: &Path) -> bool {

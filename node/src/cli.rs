@@ -39,6 +39,7 @@ use crate::commands::status::StatusArgs;
 use crate::commands::upgrade::Upgrade;
 use crate::commands::user::User;
 use crate::commands::watch::Watch;
+use crate::commands::web::Web;
 use crate::commands::{self, block_on};
 use crate::config::Period;
 use crate::exit::Failure;
@@ -88,6 +89,9 @@ pub(crate) enum Verb {
     /// Manage groups of those users
     #[command(subcommand)]
     Group(Group),
+    /// Turn administration in the browser on or off
+    #[command(subcommand)]
+    Web(Web),
     /// Print the catalog of shares, users, groups and addresses as TOML
     Export(Export),
     /// Make the catalog equal to a file, all of it or nothing
@@ -98,10 +102,10 @@ pub(crate) enum Verb {
     /// Convert the metadata that another server has stored with the files
     #[command(subcommand)]
     Convert(Convert),
-    /// List the clients on all nodes, with their traffic and latency
+    /// List the clients on all nodes, or end a user's sessions
     #[command(subcommand)]
     Session(Session),
-    /// Show the cluster: leader, members, how many failures it survives, how many leases it holds
+    /// Show the health of the shares, the addresses, the clients and the nodes
     Status(StatusArgs),
     /// Check the cluster for current and upcoming problems
     Doctor(Remote),
@@ -121,7 +125,7 @@ pub(crate) enum Verb {
     /// List byte-range locks
     #[command(subcommand)]
     Lock(Lock),
-    /// Show who has a file open, or close an open
+    /// List the open files, show who has one, or close it
     #[command(subcommand)]
     File(File),
     /// List SMB servers, or change the settings of all of them
@@ -248,6 +252,7 @@ pub(crate) fn run(verb: Verb) -> Result<(), Failure> {
         Verb::Cert(verb) => commands::cert::run(&verb),
         Verb::User(verb) => block_on(commands::user::run(verb)),
         Verb::Domain(verb) => block_on(commands::domain::run(verb)),
+        Verb::Web(verb) => block_on(commands::web::run(&verb)),
         Verb::Idmap(verb) => block_on(commands::idmap::run(verb)),
         Verb::Version => output::line(&format!("tenure {LONG_VERSION}")),
         Verb::Completions { shell } => generate::completions(shell),

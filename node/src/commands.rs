@@ -38,6 +38,7 @@ pub(crate) mod upgrade;
 pub(crate) mod user;
 pub(crate) mod value;
 pub(crate) mod watch;
+pub(crate) mod web;
 
 use crate::exit::Failure;
 

@@ -39,6 +39,11 @@ impl Failure {
         }
     }
 
+    /// Fails if nodes have not done their part of a command. Each problem names one node.
+    pub(crate) fn if_incomplete(problems: impl AsRef<[String]>) -> Result<(), Failure> {
+        if problems.as_ref().is_empty() { Ok(()) } else { Err(Failure::Unavailable(problems.as_ref().join("; "))) }
+    }
+
     /// A question was not answered. Unlike a change, it leaves nothing behind that the operator would have to look for.
     pub(crate) fn unanswered(error: AdminError) -> Failure {
         match error {

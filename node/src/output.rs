@@ -83,6 +83,23 @@ pub(crate) fn bytes(amount: f64) -> String {
     format!("{} {unit}", if amount < 100.0 && unit != "B" { (amount * 10.0).round() / 10.0 } else { amount.round() })
 }
 
+/// A size for a table, or a dash if the size is unknown.
+#[expect(clippy::cast_precision_loss, reason = "a size for people")]
+pub(crate) fn size(amount: Option<u64>) -> String {
+    amount.map_or_else(|| "-".to_owned(), |amount| bytes(amount as f64))
+}
+
+/// Names up to five items and counts the others: `n1, n2 and n3`.
+pub(crate) fn some_of(items: impl IntoIterator<Item = impl Into<String>>) -> String {
+    let mut items = items.into_iter();
+    let mut named: Vec<String> = items.by_ref().take(5).map(Into::into).collect();
+    let last = match items.count() {
+        0 => named.pop().unwrap_or_default(),
+        more => format!("{more} more"),
+    };
+    if named.is_empty() { last } else { format!("{} and {last}", named.join(", ")) }
+}
+
 /// The top of a chart's axis for values up to this one. It and its half are round numbers of their unit.
 pub(crate) fn axis_top(most: f64, of_bytes: bool) -> f64 {
     let step: f64 = if of_bytes { 1024.0 } else { 1000.0 };

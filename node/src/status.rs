@@ -1,4 +1,4 @@
-//! The state of a running cluster: which node leads, how far the others lag, and how many failures it survives.
+//! The state of a running cluster: its shares, its nodes, and how many failures it survives.
 //!
 //! The commands and the status page both ask the nodes through this module.
 
@@ -6,20 +6,27 @@ pub(crate) mod addresses;
 pub(crate) mod domain;
 pub(crate) mod fences;
 pub(crate) mod file_path;
+pub(crate) mod health;
 pub(crate) mod nodes;
 pub(crate) mod overview;
 pub(crate) mod session_traffic;
 pub(crate) mod sessions;
+pub(crate) mod shares;
 pub(crate) mod survey;
+pub(crate) mod tasks;
 
 use std::time::Duration;
 
-use rpc::{ENDANGERS_DATA, HANGS, Ready};
+use rpc::Ready;
 use serde::Serialize;
 
 use self::domain::DomainReport;
 use self::fences::FenceReport;
-use crate::output::{Report, count, roughly, table};
+use self::health::{Health, Verdict};
+use self::shares::ClusterShare;
+use self::survey::Answers;
+use crate::exit::Failure;
+use crate::output::{Report, count, roughly, some_of, table};
 
 /// The cluster as one node sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -42,6 +49,10 @@ pub(crate) struct ClusterReport {
     pub(crate) survives_failures: Option<u64>,
     /// The members, in order of their ids.
     pub(crate) members: Vec<MemberReport>,
+    /// The shares, by name.
+    pub(crate) shares: Vec<ClusterShare>,
+    #[serde(rename = "problems")]
+    pub(crate) health: Health,
     /// The nodes that files wait for, or that the leader fences.
     pub(crate) fences: Vec<FenceReport>,
     /// The computer account, if the cluster is in a domain.
@@ -98,6 +109,15 @@ impl MemberReport {
     pub(crate) fn is_drained(&self) -> bool {
         self.serving == Some(Ready::Drained.to_string())
     }
+
+    /// The role, with a remark if the member is drained or down.
+    pub(crate) fn role_and_state(&self) -> String {
+        match self.is_drained() {
+            true => format!("{} (drained)", self.role),
+            false if self.up => self.role.clone(),
+            false => format!("{} (down)", self.role),
+        }
+    }
 }
 
 /// A node has taken leadership over.
@@ -124,9 +144,9 @@ pub(crate) struct TableReport {
     pub(crate) used_freely: u64,
     /// Files.
     pub(crate) files: u64,
-    /// Sessions.
+    /// Sessions, without those in which the nodes lock folders.
     pub(crate) sessions: u64,
-    /// Clients.
+    /// Clients, without the nodes themselves.
     pub(crate) clients: u64,
     /// SMB servers.
     pub(crate) servers: u64,
@@ -148,52 +168,13 @@ pub(crate) fn survives(voters: usize, up: usize) -> Option<u64> {
 }
 
 impl ClusterReport {
-    /// True if a node leads, no member is down, each serves its shares without a defect, each address of the pool has a node, and the domain accepts the cluster.
+    /// True if a majority follows a leader, and no finding makes the cluster degraded.
     pub(crate) fn is_healthy(&self) -> bool {
-        self.survives_failures.is_some()
-            && self.members.iter().all(|member| member.up)
-            && self.without_share().is_empty()
-            && self.with_problem(ENDANGERS_DATA).is_empty()
-            && self.with_problem(HANGS).is_empty()
-            && self.fences.is_empty()
-            && self.pool().unheld().is_empty()
-            && self.domain_headline().is_none()
+        self.survives_failures.is_some() && self.health.troubles().is_empty()
     }
 
-    fn domain_headline(&self) -> Option<&'static str> {
-        self.domain.as_ref()?.headline
-    }
-
-    /// The members that do not serve one of their shares.
-    fn without_share(&self) -> Vec<&str> {
-        let lacks = |member: &&MemberReport| member.shares.iter().any(|share| !share.served);
-        self.members.iter().filter(lacks).map(|member| member.node.as_str()).collect()
-    }
-
-    /// The members that report a share problem whose text begins with `start`.
-    fn with_problem(&self, start: &str) -> Vec<&str> {
-        let has_it = |member: &&MemberReport| {
-            member.shares.iter().flat_map(|share| &share.problems).any(|problem| problem.starts_with(start))
-        };
-        self.members.iter().filter(has_it).map(|member| member.node.as_str()).collect()
-    }
-
-    /// A line for each problem that a member has with a share.
-    pub(crate) fn share_problems(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        for MemberReport { node, shares, .. } in &self.members {
-            for ShareReport { name, served, problems } in shares {
-                let how = if *served { "has a warning about" } else { "does not serve" };
-                for problem in problems {
-                    lines.push(if problem.starts_with(ENDANGERS_DATA) || *served && problem.starts_with(HANGS) {
-                        format!("BAD: {node} serves share '{name}', but {problem}")
-                    } else {
-                        format!("{node} {how} share '{name}': {problem}")
-                    });
-                }
-            }
-        }
-        lines
+    fn voters(&self) -> usize {
+        self.members.iter().filter(|member| member.role != "learner").count()
     }
 
     /// How many voters answer.
@@ -201,63 +182,94 @@ impl ClusterReport {
         self.members.iter().filter(|member| member.up && member.role != "learner").count()
     }
 
-    /// The sentence for what is known.
-    pub(crate) fn sum_up(&mut self, reach: Reach) {
-        let voters: Vec<&MemberReport> = self.members.iter().filter(|member| member.role != "learner").collect();
-        let up = voters.iter().filter(|member| member.up).count();
-        let down: Vec<&str> = self.members.iter().filter(|member| !member.up).map(|member| member.node.as_str()).collect();
-        let seen = survives(voters.len(), up);
-        let survives = self.leader.as_ref().and_then(|_| seen.or_else(|| survives(voters.len(), reach.heard)));
+    /// Judges the cluster, and fills in the summary.
+    fn sum_up(&mut self, reach: Reach, answers: &Answers) {
+        let (voters, up) = (self.voters(), self.voters_up());
+        let survives = self.leader.as_ref().and_then(|_| survives(voters, up).or_else(|| survives(voters, reach.heard)));
         self.survives_failures = survives.map(|survives| survives.min(reach.spare.unwrap_or(u64::MAX)));
+        self.health = health::judge(self, answers, smb::domain::now());
         self.summary = if !self.formed {
             format!("{} belongs to no cluster yet: it waits to be formed or added", self.answered_by)
         } else if let (Some(leader), Some(survives)) = (&self.leader, self.survives_failures) {
-            let health = match down.join(" and ") {
-                _ if self.is_healthy() => "Healthy".to_owned(),
-                none if none.is_empty() && !self.fences.is_empty() => "Degraded".to_owned(),
-                none if none.is_empty() && !self.with_problem(ENDANGERS_DATA).is_empty() => {
-                    format!("Degraded, a share has a BAD mount on {}", self.with_problem(ENDANGERS_DATA).join(" and "))
-                }
-                none if none.is_empty() && self.without_share().is_empty() && self.pool().unheld().is_empty() => {
-                    "Degraded".to_owned()
-                }
-                none if none.is_empty() && self.without_share().is_empty() => {
-                    format!("Degraded, no node has {}", self.pool().unheld().join(" and "))
-                }
-                none if none.is_empty() => format!("Degraded, a share is not served by {}", self.without_share().join(" and ")),
-                down if seen.is_some() => format!("Degraded, {down} down"),
-                down => format!("Degraded, no answer here from {down}"),
-            };
-            let hung = self.with_problem(HANGS).join(" and ");
-            let health = if hung.is_empty() { health } else { format!("{health}, the storage hangs on {hung}") };
-            let health = self.fences.iter().fold(health, |health, fence| format!("{health}, {}", fence.headline()));
-            let health = self.domain_headline().into_iter().fold(health, |health, headline| format!("{health}, {headline}"));
-            let failures = match survives {
-                0 => "survives no failure".to_owned(),
-                number => format!("survives {}", count(number, "failure")),
-            };
             let failover = self.failover.map_or_else(String::new, |FailoverReport { took_ms, ago_ms }| {
                 format!(", last failover {} ago took {took_ms} ms", roughly(Duration::from_millis(ago_ms)))
             });
-            format!(
-                "{health}: {leader} leads in term {}, {up} of {} up, {failures}{failover}",
-                self.term,
-                count_voters(voters.len())
-            )
+            let (state, term, failures) = (self.state(), self.term, count_failures(survives));
+            format!("{state}: {leader} leads in term {term}, {up} of {} up, survives {failures}{failover}", count_voters(voters))
         } else {
             // A leader does not notice at once that no node follows it any more.
             let leader =
                 self.leader.as_ref().map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader} has no majority"));
-            format!("Not serving: {leader}, {up} of {} up, and {} are needed", count_voters(voters.len()), voters.len() / 2 + 1)
+            format!("Not serving: {leader}, {up} of {} up, and {} are needed", count_voters(voters), voters / 2 + 1)
         };
     }
+
+    /// The summary without the problems that have findings of their own.
+    pub(crate) fn majority(&self) -> String {
+        let of_degraded = self.summary.strip_prefix(&format!("{}: ", self.state())).filter(|_| !self.is_healthy());
+        of_degraded.unwrap_or(&self.summary).to_owned()
+    }
+
+    /// `Healthy`, or `Degraded` with the reasons.
+    fn state(&self) -> String {
+        if self.is_healthy() { "Healthy".to_owned() } else { format!("Degraded, {}", self.health.troubles().join(", ")) }
+    }
+
+    /// The first line for people. A cluster with shares is described by its shares, and not by Raft.
+    pub(crate) fn headline(&self) -> String {
+        let Some(survives) = self.survives_failures.filter(|_| !self.shares.is_empty()) else { return self.summary.clone() };
+        let all = count(self.shares.len() as u64, "share");
+        let shares = match self.shares.iter().filter(|share| !share.served_by.is_empty()).count() {
+            served if served == self.shares.len() => all,
+            served => format!("{served} of {all}"),
+        };
+        let serves = |node: &&String| self.shares.iter().any(|share| share.served_by.contains(node));
+        let service = match &self.members.iter().map(|member| &member.node).filter(serves).collect::<Vec<_>>()[..] {
+            [] => return format!("{}: no share is served", self.state()),
+            [only] => format!("{only} serves {shares}"),
+            several => format!("{} serve {shares}", some_of(several.iter().copied())),
+        };
+        let standby = self.shares.iter().filter_map(|share| (share.served_by.len() as u64).checked_sub(1)).min().unwrap_or(0);
+        format!("{}: {service}, and the service survives {}", self.state(), count_failures(survives.min(standby)))
+    }
+
+    /// The problems, one in each line.
+    pub(crate) fn notices(&self) -> String {
+        const SHOWN_MAX: usize = 20;
+        let notices = self.health.notices();
+        let label = |verdict| if verdict == Verdict::Bad { "BAD" } else { "warning" };
+        let lines = notices.iter().take(SHOWN_MAX).map(|(verdict, sentence)| format!("{}: {sentence}", label(*verdict)));
+        let more = (notices.len() > SHOWN_MAX).then(|| format!("tenure doctor shows {} more.", notices.len() - SHOWN_MAX));
+        lines.chain(more).collect::<Vec<_>>().join("\n")
+    }
+
+    /// Fails if no other node would serve once this one is drained.
+    pub(crate) fn check_drain(&self, node: &str) -> Result<(), Failure> {
+        let mut others = self.members.iter().filter(|member| member.node != node);
+        if self.members.len() == 1 {
+            return Ok(());
+        } else if !others.any(|member| member.up && !member.is_drained()) {
+            let why = "every other node is drained or down (tenure node resume n1)";
+            return Err(Failure::Refused(format!("{node} is the last node that serves: {why}")));
+        }
+        // A share that no other node lists cannot move, and must not prevent maintenance for good.
+        let is_lost = |share: &&ClusterShare| share.served_by == [node] && !share.not_served_by.is_empty();
+        match some_of(self.shares.iter().filter(is_lost).map(|share| tenure_catalog::quoted(&share.name))) {
+            none if none.is_empty() => Ok(()),
+            lost => Err(Failure::Refused(format!("{node} is the last node that serves {lost}: tenure doctor says why"))),
+        }
+    }
+}
+
+fn count_failures(number: u64) -> String {
+    if number == 0 { "no failure".to_owned() } else { count(number, "failure") }
 }
 
 fn count_voters(number: usize) -> String {
     count(u64::try_from(number).unwrap_or(u64::MAX), "voter")
 }
 
-fn or_dash<T: ToString>(value: Option<T>) -> String {
+pub(crate) fn or_dash<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
@@ -267,11 +279,7 @@ fn listed(members: &[MemberReport]) -> String {
         vec![
             member.node.clone(),
             member.address.clone(),
-            match member.is_drained() {
-                true => format!("{} (drained)", member.role),
-                false if member.up => member.role.clone(),
-                false => format!("{} (down)", member.role),
-            },
+            member.role_and_state(),
             or_dash(member.applied_index),
             or_dash(member.lag),
             or_dash(member.version.as_ref()),
@@ -303,17 +311,8 @@ impl Report for MembersReport {
 
 impl Report for ClusterReport {
     fn for_people(&self) -> String {
-        let mut members = listed(&self.members);
-        let problems: Vec<String> = self
-            .fences
-            .iter()
-            .map(ToString::to_string)
-            .chain(self.domain.iter().filter_map(|domain| domain.problem.clone()))
-            .chain(self.share_problems())
-            .collect();
-        if !problems.is_empty() {
-            members = format!("{members}\n\n{}", problems.join("\n"));
-        }
+        let members = format!("{}\n\n{}", listed(&self.members), self.notices());
+        let members = members.trim_end();
         let held = &self.table;
         format!(
             "{}\n\n{members}\n\n{} on {}, {} in flight, {} parked; {} in {} of {} on {}",

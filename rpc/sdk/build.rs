@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-const FILES: [&str; 17] = [
+const FILES: [&str; 18] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
@@ -20,6 +20,7 @@ const FILES: [&str; 17] = [
     "proto/tenure/v1/console.proto",
     "proto/tenure/v1/membership.proto",
     "proto/tenure/v1/traffic.proto",
+    "proto/tenure/v1/management.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

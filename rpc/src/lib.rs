@@ -26,10 +26,14 @@ pub use near::{ENDANGERS_DATA, NearNames, NearPool, NearShares, NearTable, near_
 pub use peers::{PeerOptions, PeerTransport};
 pub use readiness::{Readiness, Ready};
 #[doc(hidden)]
+pub use server::access::as_administrator;
+#[doc(hidden)]
 pub use server::operator_keys::operator_key;
 pub use server::{
     Activity, Incoming, Listener, ServeError, ServeOptions, caller, for_caller, incoming, serve, serve_connections, serve_with,
 };
+#[doc(hidden)]
+pub use service::own_admin_service;
 pub use service::{AuditedCommand, Breakage};
 use tenure_sdk::convert;
 pub use tenure_sdk::tls::Tls;

@@ -10,7 +10,7 @@ mod shares;
 mod stopwatch;
 
 pub(crate) use admin::Admin;
-pub use admin::{AuditedCommand, Breakage};
+pub use admin::{AuditedCommand, Breakage, own_admin_service};
 pub(crate) use changes::Changes;
 pub(crate) use files::Files;
 pub(crate) use leases::Leases;

@@ -69,21 +69,31 @@ impl Clients {
         self.life()?.close_for_operator(open).await
     }
 
-    /// One page of the opens, by id. Those for attributes only are left out: they are in nobody's way, and their ids are this node's alone.
+    /// The opens with an id above `after`, by id. Opens for attributes only are left out, because
+    /// they are in nobody's way and their ids are this node's alone.
     #[doc(hidden)]
-    pub fn opens(&self, wanted: &pb::ListOwnOpensRequest) -> Vec<pb::OpenFile> {
-        let (sessions, mut opens) = (self.all(), Vec::new());
-        for session in &sessions {
-            let later = session.opens().into_iter().filter(|open| open.id.get() > wanted.after && !open.is_for_attributes());
-            opens.extend(later.map(|open| (open, session)));
+    pub fn open_files(&self, after: u64) -> impl Iterator<Item = pb::OpenFileEntry> + use<> {
+        let mut opens = Vec::new();
+        for session in self.all() {
+            let later = session.opens().into_iter().filter(|open| open.id.get() > after && !open.is_for_attributes());
+            opens.extend(later.map(|open| (open, Arc::clone(&session))));
         }
         opens.sort_unstable_by_key(|(open, _)| open.id);
-        let files = opens.into_iter().map(|(open, session)| pb::OpenFile {
+        opens.into_iter().map(|(open, session)| pb::OpenFileEntry {
             id: open.id.get(),
             user: session.user_name().to_owned(),
             path: format!("{}\\{}", open.share.config().name, open.path()),
             access: open.access.bits(),
-        });
+            address: address_of(&session),
+            ..Default::default()
+        })
+    }
+
+    /// One page of the [open files](Clients::open_files).
+    #[doc(hidden)]
+    pub fn opens(&self, wanted: &pb::ListOwnOpensRequest) -> Vec<pb::OpenFile> {
+        let files = self.open_files(wanted.after);
+        let files = files.map(|pb::OpenFileEntry { id, user, path, access, .. }| pb::OpenFile { id, user, path, access });
         files.filter(|file| files::is_wanted(wanted, file)).take(wanted.page_size as usize).collect()
     }
 
@@ -94,6 +104,10 @@ impl Clients {
             life.end_for_administrator(sessions.iter().copied().map(SessionId::new)).await;
         }
     }
+}
+
+fn address_of(session: &Session) -> String {
+    session.channels().first().map(|channel| channel.connection.peer.clone()).unwrap_or_default()
 }
 
 fn entry(session: &Session) -> pb::SessionEntry {
@@ -114,7 +128,7 @@ fn entry(session: &Session) -> pb::SessionEntry {
     pb::SessionEntry {
         id: session.id.get(),
         user: session.user_name().to_owned(),
-        address: session.channels().first().map(|channel| channel.connection.peer.clone()).unwrap_or_default(),
+        address: address_of(session),
         client: session.client.to_bytes().to_vec(),
         shares,
         dialect: DIALECT_NAMES

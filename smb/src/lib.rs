@@ -45,7 +45,7 @@ pub use ::files::{
 pub use ::files::{
     Busy, ClusterOpen, ClusterSession, Console, ExportOptions, FenceOrders, LateChange, Outage, Rates, Round,
     budget::budget_refusals, budget::host, budget::memory_in_use, budget::memory_waits, budget::state_in_use, budget::table_room,
-    is_wanted,
+    is_at_or_below, is_wanted, means_user,
 };
 pub use clients::{Clients, DIALECT_NAMES};
 pub use config::Config;

@@ -131,6 +131,13 @@ groups:
           description: An upgrade has stopped half way. Kubernetes waits for the node that is not ready.
   - name: tenure-shares
     rules:
+      - alert: TenureDegraded
+        expr: max by (namespace, job) (tenure_degraded) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster {{ $labels.job }} has been degraded for 10 minutes.
+          description: The first line of `tenure status` has the reasons.
       - alert: TenureShareDown
         expr: max by (namespace, job, share) (tenure_share_working) == 0
         for: 1m
@@ -157,14 +164,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The share {{ $labels.share }} of {{ $labels.job }} has {{ $value | humanizePercentage }} left.
-          description: Clients cannot write to a full share. Delete files, or make its file system larger.
+          description: Clients cannot write to a full share. Delete files, or raise its size or that of its file system.
       - alert: TenureShareFills
         expr: min by (namespace, job, share) (tenure_share_free_bytes / (tenure_share_size_bytes > 0)) < 0.05
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: The share {{ $labels.share }} of {{ $labels.job }} has {{ $value | humanizePercentage }} left.
-          description: Clients cannot write to a full share. Delete files, or make its file system larger.
+          description: Clients cannot write to a full share. Delete files, or raise its size or that of its file system.
       - alert: TenureShareStorageErrors
         expr: increase(tenure_share_errors_total{cause="storage"}[15m]) > 0
         labels: {severity: warning}

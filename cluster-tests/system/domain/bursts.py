@@ -17,8 +17,7 @@ from harness.raw_smb import SESSION_SETUP, Smb
 from domain.member import joined
 from domain.network import far_away
 
-# A burst takes all processors, and would starve the tests beside it.
-ALONE = True
+ALONE = "a burst takes all processors"
 NO_LOGON_SERVERS, LOGON_FAILURE = "0xc000005e", "0xc000006d"
 
 

@@ -18,6 +18,7 @@ from harness.domain_controller import (
     start_controller,
     tool,
 )
+from harness.forms import Forms
 from harness.host import PATIENCE, equal, folder, has, logged, output, run, until
 from harness.machines import NODES, ROOT, on
 
@@ -237,7 +238,14 @@ def check_administrators_see_and_close_the_files_of_all_nodes() -> None:
         has(by_address(ADMINISTRATOR, "del plan; del budget; ls"), WORKS)
         logged(cluster.logs, "close open", "end 1 session", r"by EXAMPLE\\Administrator")
 
+        cluster.do("web", "enable")
+        web = Forms(cluster.host(2))
+        equal([web.log_on(r"EXAMPLE\alice", PASSWORD), web.log_on("Administrator", "wrong")], [False, False])
+        for name in ("administrator", r"EXAMPLE\Administrator", "Administrator@example.test"):
+            assert web.log_on(name, PASSWORD), name
+
         cluster.do("domain", "set", r"administrators=EXAMPLE\engineers")
+        assert not web.is_logged_on() and web.log_on(r"EXAMPLE\alice", PASSWORD)
         equal(["ACCESS_DENIED" in rpc("netsessenum", user) for user in (ALICE, BOB, ADMINISTRATOR)], [False, True, True])
         cluster.fails("no user or group", "domain", "set", r"administrators+=EXAMPLE\nobody")
         cluster.open_share("old", "allow=alice")

@@ -54,6 +54,9 @@ def check_snapshots_and_quotas() -> None:
         (points[0] / folder / ".snap" / name).mkdir()
         client.put(r"sub\file", b"new")
         equal(old(client, r"sub\file", labels(client, r"sub\file")[0]), b"old")
+        (points[0] / name / ".snap/by hand").mkdir()
+        cluster.do("share", "delete-snapshot", name, "by hand", "--yes", on=2)
+        until("the snapshot is gone", lambda: "by hand" not in cluster.do("share", "snapshots", name))
 
     def a_schedule_keeps_its_number() -> None:
         seen: set[str] = set()
@@ -72,6 +75,11 @@ def check_snapshots_and_quotas() -> None:
         until("the file counts", lambda: size_and_free(client)[0] == 64 << 20 and 55 << 20 < size_and_free(client)[1] <= 56 << 20)
         cluster.do("share", "set", "limited", "size=32M")
         assert size_and_free(client)[0] == 32 << 20 and 23 << 20 < size_and_free(client)[1] <= 24 << 20
+        [usage] = cluster.json("share", "usage", "limited")["folders"]
+        equal((usage["used_bytes"] // MIB, usage["quota_bytes"]), (8, 32 * MIB))
+        cluster.do("share", "set", "limited", "size=8M")
+        until("status sees the quota", lambda: "a share is full ('limited')" in cluster.do("status"))
+        cluster.do("share", "set", "limited", "size=32M")
 
     def the_size_holds_for_each_user() -> None:
         (points[0] / "homes").mkdir()
@@ -80,6 +88,8 @@ def check_snapshots_and_quotas() -> None:
         home, client, other = points[0] / "homes/alice", cluster.connect(2, "homes-of"), cluster.connect(3, "homes-of")
         equal((os.getxattr(home, "ceph.quota.max_bytes"), size_and_free(client)[0]), (b"%d" % (4 * MIB), 4 * MIB))
         equal(status(fill, client, "large", 16), DISK_FULL)
+        [usage] = cluster.json("share", "usage", "homes-of")["folders"]
+        equal((usage["home"], usage["quota_bytes"]), ("alice", 4 * MIB))
         client.delete("large")
         if status(client.facts, r".recycle\alice\large") == OK:
             client.delete(r".recycle\alice\large")
@@ -112,6 +122,12 @@ def check_snapshots_and_quotas() -> None:
         cluster.do("share", "snapshot", "sub")
         client.put("file", b"new")
         equal(old(client, "file", labels(client, "file")[0]), b"old")
+        [own] = [one["name"] for one in cluster.json("share", "snapshots", "sub")["snapshots"] if "manual" in one["name"]]
+        (inner.parent / ".snap/foreign").mkdir()
+        cluster.fails("a folder above", "share", "delete-snapshot", "sub", f"_foreign_{inner.parent.stat().st_ino}", "--yes")
+        (inner.parent / ".snap/foreign").rmdir()
+        cluster.do("share", "delete-snapshot", "sub", own, "--yes", on=3)
+        until("the snapshot is gone", lambda: "manual" not in cluster.do("share", "snapshots", "sub"))
         cluster.do("share", "set", "sub", "snapshot_every=10s", "snapshot_keep=1")
 
         def scheduled() -> list[str]:

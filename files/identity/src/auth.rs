@@ -13,6 +13,7 @@
 //! ```
 
 mod acceptor;
+mod administrator;
 pub(crate) mod kerberos;
 mod names;
 mod ntlm;
@@ -23,6 +24,8 @@ mod users;
 use std::fmt;
 
 pub use acceptor::{Acceptor, TOKEN_BYTES_MAX};
+#[doc(hidden)]
+pub use administrator::{Administrator, LogonRefusal};
 pub use kerberos::check_keytab;
 #[doc(hidden)]
 pub use kerberos::gss::{GssKey, GssLogon, TicketRefused, user_digest};

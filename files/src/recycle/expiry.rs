@@ -12,9 +12,8 @@ use super::is_of_bins;
 use crate::caller::{Caller, SilentWaiter};
 use crate::error::{Error, Result};
 use crate::names::{By, Entry};
-use crate::rules::is_variable;
 use crate::service::Service;
-use crate::share::{Cost, Share};
+use crate::share::{Cost, Share, entries_in, possible_tops};
 
 impl Share {
     /// Goes through all bins of the share. It goes on after a failure, and returns the first.
@@ -137,17 +136,5 @@ fn unless_in_use(removed: Result<()>) -> Result<()> {
 
 /// The paths at which a share with this top may have bins. It blocks.
 fn possible_bins(volume: &Volume, top: &[String]) -> storage::Result<Vec<SmbPath>> {
-    let below = |folders: Vec<SmbPath>, is_meant: &dyn Fn(&Name) -> bool| {
-        let mut found = Vec::new();
-        for folder in folders {
-            match volume.open_existing(&folder).and_then(|folder| folder.names_where(is_meant)) {
-                Err(NotFound | PathNotFound | storage::Error::NotDirectory | storage::Error::AccessDenied) => {}
-                names => found.extend(names?.iter().map(|name| folder.join(name))),
-            }
-        }
-        storage::Result::Ok(found)
-    };
-    let tops =
-        top.iter().try_fold(vec![SmbPath::default()], |folders, own| below(folders, &|name| is_variable(own) || name.same(own)))?;
-    below(below(tops, &is_of_bins)?, &|_| true)
+    entries_in(volume, entries_in(volume, possible_tops(volume, top)?, &is_of_bins)?, &|_| true)
 }

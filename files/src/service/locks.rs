@@ -157,6 +157,11 @@ impl Service {
         Ok(*known.insert(session))
     }
 
+    /// True if the node's own session has begun, or is beginning.
+    pub(crate) fn has_own_session(&self) -> bool {
+        self.locks.session.try_lock().map_or(true, |session| session.is_some())
+    }
+
     /// Keeps a lock after its use. Returns it if it has no lease, or if another node wants it.
     pub(crate) fn keep_lock(&self, lock: Lock) -> Option<Lock> {
         let mut leases = self.locks.leases.lock();

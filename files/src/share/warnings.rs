@@ -12,6 +12,7 @@ use crate::shares::Slot;
 pub(crate) enum Concern {
     Mount,
     Size,
+    Fill,
     Quotas,
     Snapshots,
     Recycling,

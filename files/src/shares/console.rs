@@ -46,17 +46,15 @@ pub fn means_user(name: &str, user: &str) -> bool {
     name.is_empty() || [user, user.rsplit('\\').next().unwrap_or(user)].iter().any(|own| lease::case::same(own, name))
 }
 
+/// True if a path, as `share\folder\file`, is `top` or lies below it. An empty `top` means all.
+pub fn is_at_or_below(top: &str, path: &str) -> bool {
+    let mut names = path.split('\\');
+    top.split(['\\', '/']).filter(|name| !name.is_empty()).all(|name| names.next().is_some_and(|own| lease::case::same(own, name)))
+}
+
 /// True if an open is among those that a request asks for.
 pub fn is_wanted(wanted: &pb::ListOwnOpensRequest, open: &pb::OpenFile) -> bool {
-    let is_below = || {
-        let mut names = open.path.split('\\');
-        wanted
-            .below
-            .split('\\')
-            .filter(|name| !name.is_empty())
-            .all(|name| names.next().is_some_and(|own| lease::case::same(own, name)))
-    };
     wanted.short_id.is_none_or(|id| u64::from(id) == open.id & u64::from(u32::MAX))
         && means_user(&wanted.user, &open.user)
-        && is_below()
+        && is_at_or_below(&wanted.below, &open.path)
 }

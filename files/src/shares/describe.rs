@@ -1,5 +1,7 @@
 //! Describes a node's shares and users, so that `tenure doctor` can compare the nodes.
 
+use std::collections::BTreeMap;
+
 use futures::future::join_all;
 use rpc::proto::v1 as pb;
 
@@ -9,6 +11,19 @@ use crate::config::ShareConfig;
 use crate::service::Service;
 
 impl Shares {
+    /// The space of each share. `connections` has the clients of each share by its id.
+    #[doc(hidden)]
+    pub fn summary(&self, connections: &BTreeMap<u64, u64>) -> pb::SummarizeSharesResponse {
+        let shares = self.iter().map(|slot| pb::ShareSummary {
+            name: slot.config().name.clone(),
+            space: slot.space(),
+            read_only: slot.config().read_only || slot.served_now().is_some_and(|share| share.volume.is_read_only()),
+            connections: connections.get(&slot.config().share.get()).copied().unwrap_or_default(),
+        });
+        let is_own_client = self.service().is_some_and(|service| service.has_own_session());
+        pb::SummarizeSharesResponse { shares: shares.collect(), sessions: 0, is_own_client }
+    }
+
     pub(super) async fn description(&self) -> pb::DescribeSharesResponse {
         let service = self.running.get().and_then(|running| running.service.borrow().clone());
         let shares = self.iter().map(|slot| slot.description(service.as_deref())).collect();
@@ -62,6 +77,6 @@ impl Slot {
             ("scale_out", scale_out.to_string()),
         ];
         let settings = settings.into_iter().chain(spec.further_settings.clone()).map(|(key, value)| (key.to_owned(), value));
-        pb::ShareDescription { name: name.clone(), settings: settings.collect(), space: self.state.borrow().space }
+        pb::ShareDescription { name: name.clone(), settings: settings.collect(), space: self.space() }
     }
 }

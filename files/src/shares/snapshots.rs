@@ -135,7 +135,14 @@ impl Snapshotting {
         self.on_volume(Volume::ceph_snapshot_names).await
     }
 
-    /// Removes one.
+    /// Removes any snapshot of the share's folder. With `may_be_above`, the snapshot may also be
+    /// one of the subvolume around the share.
+    #[doc(hidden)]
+    pub async fn remove_nearest_of_ceph(&self, name: String, may_be_above: bool) -> Result<(), String> {
+        self.on_volume(move |volume| volume.remove_nearest_ceph_snapshot(&name, may_be_above)).await
+    }
+
+    /// Removes a snapshot that [`names_of_ceph`](Snapshotting::names_of_ceph) lists.
     pub async fn remove_of_ceph(&self, name: String) -> Result<(), String> {
         self.on_volume(move |volume| volume.remove_ceph_snapshot(&name)).await
     }

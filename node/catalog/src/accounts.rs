@@ -78,7 +78,20 @@ impl Draft {
             account.set_list("groups", groups?);
             self.put(account);
         }
+        self.end_web_logons();
         self.index_sids()
+    }
+
+    /// Ends the browser logons of users who are removed or disabled. Otherwise a cookie would work
+    /// again once its user is back.
+    fn end_web_logons(&mut self) {
+        for logon in self.all(Kind::WebLogon) {
+            let name = logon.text("user").unwrap_or_default();
+            let was_user = Record::find(&self.base, Kind::User, name).is_some();
+            if was_user && self.get(Kind::User, name).is_none_or(|user| user.flag(key::DISABLED)) {
+                self.delete(Kind::WebLogon, &logon.name);
+            }
+        }
     }
 
     /// Warns of accounts that this change gives the uid or gid of another. Unix allows that, and
@@ -203,7 +216,7 @@ impl Accounts {
 
 impl Directory for Accounts {
     fn user(&self, name: &str) -> Option<DirectoryUser> {
-        let user = Record::find(&self.catalog, Kind::User, name)?;
+        let user = Record::find(&self.catalog, Kind::User, name).filter(|user| !user.flag(key::DISABLED))?;
         let groups = group_sids(&self.catalog, &user);
         Some(DirectoryUser::new(user.name.clone(), from_hex(user.text("password_hash")?)?, user.parsed("sid")?, groups))
     }

@@ -6,7 +6,7 @@ use std::ops::Deref;
 
 use lease::{MACS_SINCE, NFS_KERBEROS_SINCE, QUOTAS_SINCE, UNIX_FILES_SINCE};
 
-use super::{GUARDS_SINCE, Type};
+use super::{DISABLED_USERS_SINCE, GUARDS_SINCE, Type};
 
 /// A key of a record. It derefs to its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -157,6 +157,8 @@ pub(super) fn is_kept_at_default(name: &str) -> bool {
     [EARLY_ANSWERS.name, UNIX_FILES.name].contains(&name)
 }
 
+/// A user with this flag cannot log on, and keeps the password, the SID and the groups.
+pub const DISABLED: &Flag = &Flag::new("disabled", false, DISABLED_USERS_SINCE);
 /// Of the server.
 pub const UNKNOWN_USERS_AS_GUESTS: &Flag = &Flag::new("unknown_users_as_guests", false, 0);
 /// Of the domain.

@@ -3,7 +3,8 @@
 use lease::limits::{ADDRESSES_MAX, SHARES_MAX};
 use lease::{CatalogKey, case};
 
-use super::{Refusal, key, nearest, quoted};
+use super::suggestion::nearest_key;
+use super::{Refusal, key, quoted};
 
 /// A kind of record. The table stores its number, so that must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,6 +38,10 @@ pub enum Kind {
     Token = CatalogKey::FIRST_SECRET_KIND + 3,
     /// The computer account of a cluster that has joined its domain, or of a join that is under way.
     Computer = CatalogKey::FIRST_SECRET_KIND + 4,
+    /// The port and the certificate for administration in the browser, which is off without them.
+    Web = CatalogKey::FIRST_SECRET_KIND + 5,
+    /// An administrator's logon in a browser, named by the hash of its cookie.
+    WebLogon = CatalogKey::FIRST_SECRET_KIND + 6,
 }
 
 /// The type of a key's value.
@@ -113,6 +118,7 @@ const OF_USER: &[(&str, Type)] = &[
     ("uid", Type::UnixId),
     ("gid", Type::UnixId),
     ("groups", Type::Names),
+    key::DISABLED.item(),
     ("password_hash", Type::Hash),
     ("password", Type::Password),
 ];
@@ -156,6 +162,8 @@ impl Kind {
             Kind::Domain => "domain",
             Kind::Authority => "authority",
             Kind::Token => "token",
+            Kind::Web => "web",
+            Kind::WebLogon => "web logon",
         }
     }
 
@@ -174,7 +182,7 @@ impl Kind {
 
     /// True if the catalog has at most one such record, without a name.
     pub fn is_single(self) -> bool {
-        matches!(self, Kind::Server | Kind::Domain | Kind::Idmap | Kind::Cluster | Kind::Authority)
+        matches!(self, Kind::Server | Kind::Domain | Kind::Idmap | Kind::Cluster | Kind::Authority | Kind::Web)
     }
 
     /// The most records of this kind.
@@ -194,6 +202,8 @@ impl Kind {
             | Kind::Idmap
             | Kind::DirectoryIds
             | Kind::Computer
+            | Kind::Web
+            | Kind::WebLogon
             | Kind::Authority => usize::MAX,
         }
     }
@@ -217,6 +227,8 @@ impl Kind {
             | Kind::Machine
             | Kind::Revoked
             | Kind::Authority
+            | Kind::Web
+            | Kind::WebLogon
             | Kind::Token => &[],
         }
     }
@@ -226,7 +238,7 @@ impl Kind {
         let name = text.trim().to_ascii_lowercase().replace(['-', ' '], "_").replace("browsable", "browseable");
         self.keys().iter().find(|(key, _)| *key == name).copied().ok_or_else(|| {
             let names = || self.keys().iter().map(|(key, _)| *key);
-            let advice = nearest(&name, names()).map_or_else(
+            let advice = nearest_key(&name, &names().collect::<Vec<_>>()).map_or_else(
                 || format!("the keys are {}", names().collect::<Vec<_>>().join(", ")),
                 |near| format!("did you mean {near}?"),
             );

@@ -160,9 +160,10 @@ impl Draft {
     }
 }
 
-/// A key of a share or of the server that nodes below a rule level would ignore, with that level.
+/// A key of a record that nodes below a rule level would ignore, with that level.
 pub fn needed_level(record: &Record) -> Option<(&'static str, u32)> {
-    let of_keys = key::ALL.iter().filter(|key| key.since > 0 && record.text(key).is_some()).map(|key| (key.name, key.since));
+    let keys = key::ALL.iter().copied().chain([key::DISABLED.key()]);
+    let of_keys = keys.filter(|key| key.since > 0 && record.text(key).is_some()).map(|key| (key.name, key.since));
     let has_lists =
         record.text(key::NFS).is_some() && [key::ALLOW, key::READ, key::DENY].iter().any(|key| record.text(key).is_some());
     let has_options = record.list(key::NFS).iter().any(|item| exports::network_of(item) != item);

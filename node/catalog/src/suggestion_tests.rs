@@ -24,3 +24,21 @@ fn another_word_is_not() {
         assert_eq!(nearest(typed, KNOWN), None, "{typed}");
     }
 }
+
+#[test]
+fn a_key_of_another_server_gets_ours() {
+    use crate::Kind::{Group, Share, User};
+    for (kind, typed, meant) in [
+        (Share, "quota", "size"),
+        (Share, "Quotas", "size"),
+        (Share, "valid users", "allow"),
+        (Share, "readonly", "read_only"),
+        (Share, "iops", "max_iops"),
+        (Share, "recycle-bin", "recycle"),
+        (User, "locked", "disabled"),
+        (Group, "users", "members"),
+    ] {
+        assert!(kind.key(typed).is_err_and(|why| why.ends_with(&format!("did you mean {meant}?"))), "{:?}", kind.key(typed));
+    }
+    assert!(User.key("quota").is_err_and(|why| why.contains("the keys are")));
+}

@@ -55,6 +55,8 @@ pub(super) fn named(kind: Kind, name: &str) -> Result<Record, String> {
         | Kind::DirectoryIds
         | Kind::Computer
         | Kind::Authority
+        | Kind::Web
+        | Kind::WebLogon
         | Kind::Token => None,
     };
     match fault {

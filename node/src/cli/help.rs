@@ -5,7 +5,10 @@ use clap::Command;
 /// Each task, and its commands.
 const TASKS: [(&str, &[&str]); 7] = [
     ("Set up a cluster", &["init", "token", "join", "serve"]),
-    ("Manage shares and users", &["share", "user", "group", "address", "domain", "idmap", "export", "apply", "import", "convert"]),
+    (
+        "Manage shares and users",
+        &["share", "user", "group", "web", "address", "domain", "idmap", "export", "apply", "import", "convert"],
+    ),
     ("Watch the cluster", &["status", "doctor", "top", "watch", "bundle", "state"]),
     ("Find out who has a file", &["session", "file", "lock", "lease", "break", "client"]),
     ("Maintain the nodes", &["node", "member", "leader", "server", "upgrade", "fence", "cert", "snapshot", "restore"]),

@@ -176,7 +176,7 @@ pub(super) fn cluster_for_secrets(remote: &Remote) -> Result<Admin, Failure> {
              secrets beyond loopback. Nothing was changed"
         )));
     }
-    cluster(&remote)
+    cluster(&remote.with_private_fallbacks())
 }
 
 pub(super) async fn change_and_print(asked: Change, how: &Changing, has_secret: bool) -> Result<(), Failure> {

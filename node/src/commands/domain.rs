@@ -18,12 +18,13 @@ use tenure_sdk::Admin;
 
 pub(super) use self::join::take_step;
 use super::catalog::{CHANGE_WITHIN, Changing, read, read_text, set, setting, table_setting};
-use super::doctor::{Diagnosis, Finding, Verdict};
+use super::doctor::Diagnosis;
 use super::remote::{Remote, cluster};
 use crate::config::{Config, Overrides};
 use crate::exit::Failure;
 use crate::output::{Format, Report, print};
 use crate::status::domain::DomainReport;
+use crate::status::health::{Finding, Verdict};
 
 /// The subcommands of `tenure domain`.
 #[derive(Debug, Subcommand)]
@@ -152,7 +153,7 @@ async fn check(asked: DomainCheck) -> Result<(), Failure> {
     };
     let finding = |(check, found): smb::domain::Finding| {
         let verdict = if found.is_ok() { Verdict::Ok } else { Verdict::Bad };
-        Finding { verdict, subject: node.to_string(), check, found: found.unwrap_or_else(|why| why) }
+        Finding::new(verdict, &node.to_string(), check, found.unwrap_or_else(|why| why))
     };
     let diagnosis = Diagnosis::of(findings.into_iter().map(finding).collect());
     print(&diagnosis, asked.output)?;

@@ -2,6 +2,7 @@
 
 mod close;
 pub(super) mod find;
+mod list;
 mod restore_streams;
 mod who;
 
@@ -17,6 +18,9 @@ use crate::output::print;
 /// The subcommands of `tenure file`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum File {
+    /// List the files that the SMB and NFS clients of all nodes have open
+    #[command(alias = "ls")]
+    List(list::FileList),
     /// Show who has a file open: its opens, leases, oplocks and waiting requests
     Who(FileWho),
     /// Close one open; its client loses the changes that it has only cached
@@ -28,6 +32,7 @@ pub(crate) enum File {
 /// `tenure file`.
 pub(crate) async fn run(verb: &File) -> Result<(), Failure> {
     match verb {
+        File::List(asked) => list::run(asked).await,
         File::Who(who) => print(&who::who(&cluster(&who.remote)?, who).await?, who.remote.output),
         File::Close(asked) => print(&close::close(&cluster(&asked.remote)?, asked).await?, asked.remote.output),
         File::RestoreStreams(asked) => restore_streams::run(asked).await,

@@ -12,8 +12,8 @@ use super::remote::{Remote, cluster};
 use crate::config::Id;
 use crate::exit::Failure;
 use crate::output::print;
+use crate::status::nodes;
 use crate::status::survey::survey;
-use crate::status::{ClusterReport, nodes};
 
 /// How long a node may take to say who it is.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
@@ -69,23 +69,15 @@ pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool) -> Res
     Ok(Done { change, node, message })
 }
 
-/// Refuses if no other node would be left that serves SMB servers.
+/// Refuses if no other node could take the node's clients.
 async fn leaves_one(cluster: &Admin, node: Option<NodeId>, endpoint: &str) -> Result<(), Failure> {
     let node = match node {
         Some(node) => node,
         None => NodeId::new(cluster.status_of(endpoint).await.map_err(Failure::unanswered)?.node),
     };
     // Who may only drain his own node can not ask the others.
-    let Ok(ClusterReport { members, .. }) = survey(&cluster.clone().within(ANSWER_WITHIN), ANSWER_WITHIN).await else {
-        return Ok(());
-    };
-    let mut others = members.iter().filter(|member| member.node != node.to_string());
-    if members.len() == 1 || others.any(|member| member.up && !member.is_drained()) {
-        return Ok(());
-    }
-    Err(Failure::Refused(format!(
-        "{node} is the last node that serves: every other node is drained or down (tenure node resume n1)"
-    )))
+    let Ok(report) = survey(&cluster.clone().within(ANSWER_WITHIN), ANSWER_WITHIN).await else { return Ok(()) };
+    report.check_drain(&node.to_string())
 }
 
 /// Where a node is reached: at one of the endpoints if it is there, since operators may not be served where other nodes are.

@@ -10,6 +10,7 @@ use crate::config::{LocalNode, Period, endpoint};
 use crate::credentials::load_tls;
 use crate::exit::Failure;
 use crate::output::Format;
+use crate::status::survey::UP_WITHIN;
 
 /// The node that a command asks, unless the machine's own configuration names another.
 pub(crate) const DEFAULT_ENDPOINT: &str = "127.0.0.1:7101";
@@ -17,14 +18,14 @@ pub(crate) const DEFAULT_ENDPOINT: &str = "127.0.0.1:7101";
 /// How to reach the cluster, and how to print what it says.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Remote {
-    /// A node, as host:port; give several in case one is down. After tenure init or join, the default is this machine's node
+    /// A node, as host:port; give several in case one is down. The default is 127.0.0.1:7101. After
+    /// tenure init or join it is this machine's node, or the other nodes while that is down
     #[arg(
         long = "endpoint",
         short = 'e',
         env = "TENURE_ENDPOINTS",
         value_name = "HOST:PORT",
         value_delimiter = ',',
-        default_value = DEFAULT_ENDPOINT,
         value_parser = endpoint
     )]
     pub(crate) endpoints: Vec<String>,
@@ -37,6 +38,9 @@ pub(crate) struct Remote {
     /// A table for people, or JSON for scripts
     #[arg(long, short, value_name = "FORMAT", default_value = "table", ignore_case = true)]
     pub(crate) output: Format,
+    /// The nodes to ask if this machine's node is down. Empty if the operator has named a node.
+    #[arg(skip)]
+    fallbacks: Vec<String>,
 }
 
 /// How long the leader may take to add a node that has joined with a token.
@@ -51,7 +55,29 @@ pub(crate) fn cluster(remote: &Remote) -> Result<Admin, Failure> {
         await_first_certificate(folder, remote.timeout.0 + ADDED_WITHIN)?;
     }
     let tls = load_tls(remote.tls.as_deref())?;
-    Ok(Admin::new(&remote.endpoints, remote.timeout.0).through(tls.map(|tls| tls.dialer())))
+    let client = |endpoints: &[String]| Admin::new(endpoints, remote.timeout.0).through(tls.as_ref().map(rpc::Tls::dialer));
+    let own = client(&remote.endpoints);
+    if remote.fallbacks.is_empty() || answers(&own) {
+        return Ok(own);
+    }
+    eprintln!("tenure: this machine's node does not answer, so the command also asks the other nodes");
+    Ok(client(&[&remote.endpoints[..], &remote.fallbacks].concat()))
+}
+
+/// True if the client's first node answers at once, even with a refusal.
+fn answers(client: &Admin) -> bool {
+    let quick = client.clone().within(UP_WITHIN);
+    let ask = || super::block_on(async { Ok(quick.status_of(&quick.endpoints()[0]).await.map(drop)?) });
+    // The caller may be inside a runtime, whose thread cannot start a second one.
+    !matches!(std::thread::scope(|scope| scope.spawn(ask).join()), Ok(Err(Failure::Unavailable(_))))
+}
+
+impl Remote {
+    /// Leaves out the fallbacks to which a secret would go in plain text.
+    pub(super) fn with_private_fallbacks(mut self) -> Remote {
+        self.fallbacks.retain(|endpoint| self.tls.is_some() || rpc::tls::is_loopback(endpoint));
+        self
+    }
 }
 
 /// Waits while the folder that `tenure join` has made has no certificate, since a command may come a moment after the node's first start.
@@ -70,9 +96,17 @@ fn await_first_certificate(folder: &Path, patience: Duration) -> Result<(), Fail
 /// Fills in the endpoint and the certificate of a node that has an operator's certificate. With `always` any node gives its endpoint.
 pub(crate) fn with_defaults_of(node: &LocalNode, remote: &Remote, always: bool) -> Remote {
     let (mut remote, operator) = (remote.clone(), node.operator());
+    let is_unnamed = remote.endpoints.is_empty();
+    if is_unnamed {
+        remote.endpoints.push(DEFAULT_ENDPOINT.to_owned());
+    }
     let is_default = remote.endpoints == [DEFAULT_ENDPOINT];
     if let Some(own) = node.endpoint.clone().filter(|_| is_default && (always || operator.is_some())) {
         remote.endpoints = vec![own];
+    }
+    if is_unnamed && node.endpoint.as_ref() == remote.endpoints.first() {
+        remote.fallbacks =
+            node.data.as_deref().and_then(crate::catalog_files::other_members).unwrap_or_else(|| node.others.clone());
     }
     // Another cluster on this machine, such as that of the demo, talks plain text.
     let may_be_own = |endpoint: &String| !rpc::tls::is_loopback(endpoint) || node.endpoint.as_ref() == Some(endpoint);

@@ -1,11 +1,16 @@
 //! `tenure session`.
 
 use clap::{Args, Subcommand};
+use rpc::proto::v1 as pb;
+use tenure_catalog::quoted;
 
+use super::catalog::CHANGE_WITHIN;
+use super::consent::{Consent, confirmed};
 use super::remote::{Remote, cluster};
 use crate::exit::Failure;
 use crate::output::print;
 use crate::status::sessions;
+use crate::status::tasks::EndedSessions;
 
 /// The subcommands of `tenure session`.
 #[derive(Debug, Subcommand)]
@@ -13,6 +18,23 @@ pub(crate) enum Session {
     /// List who is connected to which node and share, with each client's traffic and latency
     #[command(alias = "ls")]
     List(SessionList),
+    /// End a user's sessions on all nodes, and close the user's files
+    End(SessionEnd),
+}
+
+/// The arguments of `tenure session end`.
+#[derive(Debug, Args)]
+pub(crate) struct SessionEnd {
+    /// The user, as tenure session list shows the name
+    #[arg(long, short, value_name = "NAME")]
+    user: String,
+    /// Only the sessions from this IP address
+    #[arg(long, value_name = "IP")]
+    address: Option<String>,
+    #[command(flatten)]
+    consent: Consent,
+    #[command(flatten)]
+    remote: Remote,
 }
 
 /// The arguments of `tenure session list`.
@@ -27,6 +49,22 @@ pub(crate) struct SessionList {
 
 /// `tenure session`.
 pub(crate) async fn run(verb: &Session) -> Result<(), Failure> {
-    let Session::List(asked) = verb;
-    print(&sessions::list(&cluster(&asked.remote)?, asked.limit).await?, asked.remote.output)
+    match verb {
+        Session::List(asked) => print(&sessions::list(&cluster(&asked.remote)?, asked.limit).await?, asked.remote.output),
+        Session::End(asked) => end(asked).await,
+    }
+}
+
+async fn end(SessionEnd { user, address, consent, remote }: &SessionEnd) -> Result<(), Failure> {
+    confirmed(consent, &format!("This disconnects {}, who loses the changes that are only cached.", quoted(user)))?;
+    let request = pb::EndUserSessionsRequest {
+        user: user.clone(),
+        address: address.clone().unwrap_or_default(),
+        reason: consent.reason.clone(),
+    };
+    let cluster = cluster(remote)?;
+    let patient = cluster.clone().within(CHANGE_WITHIN);
+    let ended = EndedSessions::from(cluster.repeating(|endpoint| patient.end_user_sessions(endpoint, request.clone())).await?);
+    print(&ended, remote.output)?;
+    Failure::if_incomplete(ended.problems)
 }

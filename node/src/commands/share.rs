@@ -2,8 +2,10 @@
 
 mod avahi;
 mod snapshot;
+mod usage;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use rpc::proto::v1::change_catalog_request::Change;
@@ -13,6 +15,9 @@ use self::avahi::ShareAvahi;
 use super::catalog::{RecordAdd, RecordChange, RecordOne, RecordSet, change_and_print, record, records, remove, set, setting};
 use super::remote::Remote;
 use crate::exit::Failure;
+
+/// How long a node may take to read from a share's storage. The node's own limit is shorter.
+const STORAGE_WITHIN: Duration = Duration::from_secs(90);
 
 /// The subcommands of `tenure share`.
 #[derive(Debug, Subcommand)]
@@ -27,10 +32,17 @@ pub(crate) enum Share {
     /// List the shares
     #[command(alias = "ls")]
     List(Remote),
-    /// Show all keys of a share
-    Show(RecordOne),
+    /// Show the keys that are set for a share
+    Show(ShareShow),
+    /// Show how much of its quota each share and each home has used
+    #[command(alias = "quota")]
+    Usage(usage::ShareUsage),
     /// Have clients write back their caches, and take a snapshot of a share
     Snapshot(RecordOne),
+    /// List a share's snapshots
+    Snapshots(RecordOne),
+    /// Delete one snapshot of a share
+    DeleteSnapshot(snapshot::DeleteSnapshot),
     /// Print the Avahi service file by which Macs find the shares for Time Machine
     Avahi(ShareAvahi),
 }
@@ -43,6 +55,16 @@ pub(crate) struct ShareAdd {
     pub(crate) path: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) record: RecordAdd,
+}
+
+/// The arguments of `tenure share show`.
+#[derive(Debug, Args)]
+pub(crate) struct ShareShow {
+    /// Also show the keys that have their default
+    #[arg(long, short)]
+    all: bool,
+    #[command(flatten)]
+    share: RecordOne,
 }
 
 /// `tenure share`.
@@ -63,7 +85,10 @@ pub(crate) async fn run(verb: Share) -> Result<(), Failure> {
         Share::Set(asked) => set(Kind::Share, &asked.record.name, asked.settings, &asked.record.how).await,
         Share::Remove(asked) => remove(Kind::Share, &asked.name, &asked.how).await,
         Share::List(remote) => records::list(Kind::Share, &remote).await,
-        Share::Show(asked) => records::show(Kind::Share, &asked.name, &asked.remote).await,
+        Share::Show(asked) => records::show_keys(Kind::Share, &asked.share.name, &asked.share.remote, !asked.all).await,
+        Share::Usage(asked) => usage::show(&asked).await,
+        Share::Snapshots(asked) => snapshot::list(&asked.name, &asked.remote).await,
+        Share::DeleteSnapshot(asked) => snapshot::delete(&asked).await,
         Share::Snapshot(asked) => snapshot::take(&asked.name, &asked.remote).await,
         Share::Avahi(asked) => avahi::print(&asked).await,
     }

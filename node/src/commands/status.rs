@@ -1,11 +1,21 @@
 //! `tenure status`.
 
+use std::cmp::Reverse;
+use std::time::Duration;
+
 use clap::Args;
 
 use super::remote::{Remote, cluster};
 use crate::exit::Failure;
-use crate::output::print;
-use crate::status::survey::survey;
+use crate::output::{Format, line, print, printable_lines, roughly, table};
+use crate::status::shares::ClusterShare;
+use crate::status::survey::{Survey, UP_WITHIN};
+use crate::status::{MemberReport, or_dash, sessions};
+
+/// Of more shares, the table has those that lack a node, and then the fullest.
+const SHARES_MAX: usize = 25;
+/// More sessions are only counted.
+const SESSIONS_MAX: usize = 500;
 
 /// The arguments of `tenure status`.
 #[derive(Debug, Args)]
@@ -13,6 +23,9 @@ pub(crate) struct StatusArgs {
     /// Fail unless this many voters are up
     #[arg(long, value_name = "N")]
     pub(crate) expect_voters: Option<usize>,
+    /// Show the replication and the lease table instead of the shares
+    #[arg(long)]
+    pub(crate) replication: bool,
     #[command(flatten)]
     pub(crate) remote: Remote,
 }
@@ -20,8 +33,13 @@ pub(crate) struct StatusArgs {
 /// `tenure status`.
 pub(crate) async fn run(asked: &StatusArgs) -> Result<(), Failure> {
     let remote = &asked.remote;
-    let report = survey(&cluster(remote)?, remote.timeout.0).await?;
-    print(&report, remote.output)?;
+    let survey = Survey::take(&cluster(remote)?, UP_WITHIN.min(remote.timeout.0)).await?;
+    if remote.output == Format::Json || asked.replication || survey.report.shares.is_empty() {
+        print(&survey.report, remote.output)?;
+    } else {
+        line(&printable_lines(&of_file_server(&survey).await))?;
+    }
+    let report = survey.report;
     match asked.expect_voters {
         _ if report.survives_failures.is_none() => Err(Failure::Unavailable(report.summary)),
         Some(wanted) if report.voters_up() < wanted => {
@@ -29,4 +47,34 @@ pub(crate) async fn run(asked: &StatusArgs) -> Result<(), Failure> {
         }
         Some(_) | None => Ok(()),
     }
+}
+
+/// The status in the order of an administrator's questions.
+async fn of_file_server(Survey { report, answers, addresses, connected }: &Survey) -> String {
+    let pool = report.pool();
+    let parts = [
+        report.headline(),
+        shares(&report.shares),
+        report.notices(),
+        if pool.addresses.is_empty() { String::new() } else { pool.table() },
+        sessions::of_nodes(connected, addresses, SESSIONS_MAX).await.who(answers.shares.values().map(|node| node.sessions).sum()),
+        table(&["NODE", "ADDRESS", "ROLE", "STATE", "UP FOR#", "VERSION"], report.members.iter().map(node_row)),
+    ];
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n\n")
+}
+
+fn shares(all: &[ClusterShare]) -> String {
+    let (mut shown, mut more) = (Vec::from_iter(all), String::new());
+    if all.len() > SHARES_MAX {
+        shown.sort_by_key(|share| (share.served_by.len(), Reverse(share.percent_full())));
+        more = format!("\nand {} more, which --output json shows", all.len() - SHARES_MAX);
+    }
+    let columns = ["SHARE", "SERVED BY", "SIZE#", "FREE#", "USED#", "FENCED", "CONNECTIONS#"];
+    table(&columns, shown.into_iter().take(SHARES_MAX).map(ClusterShare::row)) + &more
+}
+
+fn node_row(member: &MemberReport) -> Vec<String> {
+    let (state, version) = (or_dash(member.serving.as_ref()), or_dash(member.version.as_ref()));
+    let uptime = or_dash(member.uptime_ms.map(|uptime| roughly(Duration::from_millis(uptime))));
+    vec![member.node.clone(), member.address.clone(), member.role_and_state(), state, uptime, version]
 }

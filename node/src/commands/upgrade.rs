@@ -9,10 +9,11 @@ use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use tenure_sdk::Admin;
 
-use super::doctor::{Diagnosis, Finding, LAG_MAX, Verdict};
+use super::doctor::Diagnosis;
 use super::remote::{Remote, cluster};
 use crate::exit::Failure;
 use crate::output::print;
+use crate::status::health::{Finding, LAG_MAX, Verdict, losses_by_a_stop};
 use crate::status::survey::ask;
 use crate::status::{ClusterReport, MemberReport};
 
@@ -30,7 +31,7 @@ pub(super) async fn check(cluster: &Admin, timeout: Duration) -> Result<Diagnosi
 }
 
 fn judge(report: &ClusterReport, answers: &BTreeMap<u64, pb::StatusResponse>) -> Diagnosis {
-    let mut findings = vec![quorum(report)];
+    let mut findings = [vec![quorum(report)], losses_by_a_stop(report), troubles(report)].concat();
     findings.extend(report.members.iter().flat_map(member));
     findings.push(versions(report));
     findings.extend(next(report));
@@ -38,8 +39,14 @@ fn judge(report: &ClusterReport, answers: &BTreeMap<u64, pb::StatusResponse>) ->
     Diagnosis::of(findings)
 }
 
-fn about(verdict: Verdict, subject: &str, check: &'static str, found: String) -> Finding {
-    Finding { verdict, subject: subject.to_owned(), check, found }
+/// The findings that make the cluster degraded. Most only warn here, because a restart may be the
+/// cure. A fence has to end first, since it may take a second machine away.
+fn troubles(report: &ClusterReport) -> Vec<Finding> {
+    let mut findings: Vec<Finding> = report.health.findings.iter().filter(|finding| finding.degrades()).cloned().collect();
+    for finding in &mut findings {
+        finding.verdict = if finding.check == "fence" { Verdict::Bad } else { Verdict::Warning };
+    }
+    findings
 }
 
 /// Whoever takes a node down needs one to spare.
@@ -48,16 +55,13 @@ fn quorum(report: &ClusterReport) -> Finding {
         None | Some(0) => (Verdict::Bad, ": the cluster cannot grant anything if another node stops"),
         Some(_) => (Verdict::Ok, ""),
     };
-    about(verdict, "cluster", "quorum", format!("{}{why}", report.summary))
+    Finding::new(verdict, "cluster", "quorum", format!("{}{why}", report.majority()))
 }
 
 /// What of a member speaks against taking down another.
 fn member(member: &MemberReport) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let mut say = |verdict, check, found| findings.push(about(verdict, &member.node, check, found));
-    if !member.up {
-        say(Verdict::Warning, "answers", format!("no answer from {}", member.address));
-    }
+    let mut say = |verdict, check, found| findings.push(Finding::new(verdict, &member.node, check, found));
     if let Some(why) = member.serving.as_ref().filter(|serving| *serving != "ready") {
         // A voter that answers us may be one that the leader does not reach.
         let spared = member.is_drained() || member.role == "learner";
@@ -77,7 +81,7 @@ fn versions(report: &ClusterReport) -> Finding {
         }
     }
     let found: Vec<String> = nodes.iter().map(|(version, nodes)| format!("{version} on {}", nodes.join(", "))).collect();
-    about(Verdict::Ok, "cluster", "versions", found.join("; "))
+    Finding::new(Verdict::Ok, "cluster", "versions", found.join("; "))
 }
 
 /// The numbers of a version, so that 0.10 comes after 0.9.
@@ -96,7 +100,7 @@ fn next(report: &ClusterReport) -> Option<Finding> {
     order.sort_by_key(|member| (member.role == "leader", Reverse(member.role == "learner")));
     let names: Vec<&str> = order.iter().map(|member| member.node.as_str()).collect();
     let whom = if all { "all nodes run the same version; order for the next upgrade: " } else { "" };
-    Some(about(Verdict::Ok, "cluster", "order", format!("{whom}{}", names.join(", then "))))
+    Some(Finding::new(Verdict::Ok, "cluster", "order", format!("{whom}{}", names.join(", then "))))
 }
 
 /// Which rules the table follows, and who keeps newer ones back. Builds from before there were levels say nothing: theirs is the first.
@@ -116,7 +120,7 @@ fn rules(report: &ClusterReport, answers: &BTreeMap<u64, pb::StatusResponse>) ->
         let back: Vec<&str> = back.iter().map(String::as_str).collect();
         format!("level {followed}; level {newest} waits for {}", back.join(" and "))
     };
-    Some(about(Verdict::Ok, "cluster", "lease rules", found))
+    Some(Finding::new(Verdict::Ok, "cluster", "lease rules", found))
 }
 
 /// `tenure upgrade`.

@@ -6,8 +6,9 @@ use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 
 use super::judge;
-use crate::commands::doctor::{Diagnosis, Verdict};
-use crate::status::survey::report;
+use crate::commands::doctor::Diagnosis;
+use crate::status::health::Verdict;
+use crate::status::survey::{Answers, report};
 
 /// Three nodes, the first of which leads; whoever is not named is down.
 fn judged(versions: &[(u64, &str, u32)], change: impl Fn(&mut pb::StatusResponse)) -> Diagnosis {
@@ -37,7 +38,7 @@ fn judged(versions: &[(u64, &str, u32)], change: impl Fn(&mut pb::StatusResponse
         })
         .collect();
     let first = answers.values().next().expect("one answers").clone();
-    judge(&report(first, &answers, &BTreeMap::new(), None), &answers)
+    judge(&report(first, &Answers { statuses: answers.clone(), ..Answers::default() }), &answers)
 }
 
 fn found<'a>(diagnosis: &'a Diagnosis, check: &str) -> &'a str {
@@ -79,4 +80,22 @@ fn nobody_goes_while_another_is_missed() {
     };
     assert_eq!(serving(&rpc::Ready::Behind.to_string()).verdict, Verdict::Bad, "the leader may not reach it");
     assert_eq!(serving(&rpc::Ready::Drained.to_string()).verdict, Verdict::Warning);
+}
+
+#[test]
+fn no_node_may_stop_while_one_alone_has_a_share_or_an_address() {
+    let three = [(1, "0.9.0", 1), (2, "0.9.0", 1), (3, "0.9.0", 1)];
+    let served_up_to = |last| {
+        judged(&three, |answer| {
+            answer.shares = vec![pb::ShareStatus { name: "a".to_owned(), served: answer.node <= last, ..Default::default() }]
+        })
+    };
+    assert_eq!([1, 2, 3].map(|last| served_up_to(last).verdict), [Verdict::Bad, Verdict::Warning, Verdict::Ok]);
+    assert_eq!(found(&served_up_to(1), "share"), "only n1 serves 'a', which clients lose if n1 stops");
+    let without_standby = judged(&three, |answer| {
+        let (held, problem) = if answer.node == 1 { (true, "") } else { (false, "its link is down") };
+        answer.addresses =
+            vec![pb::AddressStatus { address: "10.0.0.50".to_owned(), held, problem: problem.to_owned(), ..Default::default() }];
+    });
+    assert_eq!(without_standby.verdict, Verdict::Bad);
 }

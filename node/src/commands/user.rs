@@ -10,7 +10,7 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
 use smb::auth::{USERS_FILE_BYTES_MAX, check_user_name, nt_hash};
-use tenure_catalog::{Kind, hex};
+use tenure_catalog::{Kind, hex, key};
 
 use self::file::UsersFile;
 use super::catalog::{self, Changed, Changing, RecordAdd, RecordChange, RecordOne, RecordSet, records};
@@ -26,6 +26,10 @@ pub(crate) enum User {
     Add(OfUser<RecordAdd>),
     /// Change keys of a user in the catalog, as in: tenure user set alice groups+=staff
     Set(OfUser<RecordSet>),
+    /// Refuse a user's logons and end the user's sessions, but keep the account
+    Disable(OfUser<RecordChange>),
+    /// Let a disabled user log on again
+    Enable(OfUser<RecordChange>),
     /// List who may log on
     #[command(alias = "ls")]
     List(OfUser<Remote>),
@@ -87,6 +91,8 @@ pub(crate) async fn run(verb: User) -> Result<(), Failure> {
             let Place::Catalog(remote) = place(&one.file, &how.remote, true)? else { return Err(needs_catalog()) };
             catalog::set(Kind::User, name, one.asked.settings, &Changing { dry_run: how.dry_run, remote }).await
         }
+        User::Disable(one) => set_disabled(&one, true).await,
+        User::Enable(one) => set_disabled(&one, false).await,
         User::Remove(one) => {
             let (name, how) = (name_of(&one.asked.name), &one.asked.how);
             match place(&one.file, &how.remote, how.dry_run)? {
@@ -105,6 +111,12 @@ pub(crate) async fn run(verb: User) -> Result<(), Failure> {
             Place::Catalog(remote) => records::show(Kind::User, name_of(&one.asked.name), &remote).await,
         },
     }
+}
+
+async fn set_disabled(OfUser { asked, file }: &OfUser<RecordChange>, is_disabled: bool) -> Result<(), Failure> {
+    let Place::Catalog(remote) = place(file, &asked.how.remote, true)? else { return Err(needs_catalog()) };
+    let setting = pb::CatalogSetting { key: key::DISABLED.name.to_owned(), values: vec![is_disabled.to_string()] };
+    catalog::set(Kind::User, name_of(&asked.name), vec![setting], &Changing { dry_run: asked.how.dry_run, remote }).await
 }
 
 /// The file that is named, or the configured one until the node has seen `tenure import files`. Otherwise the catalog.
@@ -140,7 +152,9 @@ fn file_counts(node: &LocalNode) -> bool {
 }
 
 fn needs_catalog() -> Failure {
-    Failure::Usage("keys and --dry-run need the catalog, but the users are in a file: tenure import files moves them".to_owned())
+    Failure::Usage(
+        "disable, keys and --dry-run need the catalog, but the users are in a file: tenure import files moves them".to_owned(),
+    )
 }
 
 /// A change of a user in the catalog. Its first fields are those of a change in a file.

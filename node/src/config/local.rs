@@ -16,6 +16,8 @@ pub(crate) const OPERATOR_FOLDER: &str = "operator";
 pub(crate) struct LocalNode {
     /// Where operators reach it.
     pub(crate) endpoint: Option<String>,
+    /// The addresses of the other nodes that the file names.
+    pub(crate) others: Vec<String>,
     pub(crate) data: Option<PathBuf>,
     pub(crate) tls: Option<PathBuf>,
     /// Its file of users.
@@ -34,7 +36,9 @@ impl LocalNode {
             Ok(_) | Err(_) => place.to_string(),
         });
         let (users, is_configured) = (file.smb.and_then(|smb| smb.users), file.cluster.is_some());
-        LocalNode { endpoint, data: file.data, tls: file.tls, users, is_configured, fault: faults.into_iter().next() }
+        let members = file.members.into_iter().flatten().filter(|(id, _)| Some(*id) != file.node).map(|(_, address)| address);
+        let others = members.chain(file.join.into_iter().flatten()).collect();
+        LocalNode { endpoint, others, data: file.data, tls: file.tls, users, is_configured, fault: faults.into_iter().next() }
     }
 
     /// The node whose configuration is in `TENURE_CONFIG`, or in the default place.

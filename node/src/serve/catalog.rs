@@ -60,6 +60,7 @@ pub(super) struct CatalogNode {
     rates: Mutex<Vec<rpc::proto::v1::ShareRates>>,
     /// For each share by its id, a lock that is held while this node takes a snapshot of it.
     pub(super) snapshotting: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<()>>>>,
+    pub(super) web_admin: super::web_admin::Listening,
     member: domain::Member,
     /// For the domain, which calls back into the node.
     itself: Weak<CatalogNode>,
@@ -75,6 +76,12 @@ pub(super) struct Front {
     pub(super) domain: Option<Domain>,
     /// Set when the server has started.
     pub(super) clients: OnceLock<Clients>,
+}
+
+impl Front {
+    pub(super) fn accounts(&self) -> smb::Accounts<'_> {
+        smb::Accounts { names: &self.names, users: &self.users, domain: self.domain.as_ref() }
+    }
 }
 
 impl fmt::Debug for CatalogNode {
@@ -109,6 +116,7 @@ impl CatalogNode {
             restricted,
             rates,
             snapshotting,
+            web_admin: super::web_admin::Listening::default(),
             member: domain::Member::default(),
             itself: Weak::clone(itself),
         });
@@ -143,7 +151,7 @@ impl CatalogNode {
         &self.config.cluster
     }
 
-    fn clients(&self) -> Option<&Clients> {
+    pub(super) fn clients(&self) -> Option<&Clients> {
         self.front.as_ref()?.clients.get()
     }
 

@@ -60,12 +60,8 @@ pub(super) async fn live(
     tokio::spawn(Arc::clone(&chronicle).follow(coordinator.clone(), options.readiness.clone(), options.activity.clone()));
     let (cluster_ways, parts) = ((options.clone(), security.others.clone()), front.as_ref().zip(served.as_ref()).map(smb::parts));
     let catalog = CatalogNode::start((config.clone(), file), coordinator.clone(), cluster_ways.clone(), parts).await?;
-    let fences = FenceNode::start(&config, coordinator.clone(), cluster_ways.clone(), Arc::clone(&catalog));
-    if let Some(listener) = web {
-        let pages = Web::new(coordinator.clone(), cluster_ways, chronicle, Arc::clone(&fences));
-        tokio::spawn(web::serve(listener, pages, config.http_plaintext));
-    }
-    tokio::spawn(super::backup::keep(config.clone(), coordinator.clone(), options.events.clone()));
+    let fences = FenceNode::start(&config, coordinator.clone(), cluster_ways, Arc::clone(&catalog));
+    start_background(web, chronicle, &fences);
     notify::listening();
     let mut forming = None;
     if !formed {
@@ -108,6 +104,18 @@ pub(super) async fn live(
         () = hand_over((coordinator, data), left, serving, (smb, watcher), why) => end,
         why = ends.next() => Err(Failure::Refused(format!("stopped immediately by a second stop request ({why})"))),
     }
+}
+
+/// Starts the pages and the files that a node keeps for administrators.
+fn start_background(web: Option<TcpListener>, chronicle: Arc<Chronicle>, fences: &Arc<FenceNode>) {
+    let CatalogNode { config, coordinator, options, others, .. } = &*fences.catalog;
+    if let Some(listener) = web {
+        let pages = Web::new(coordinator.clone(), (options.clone(), others.clone()), chronicle, Arc::clone(fences));
+        tokio::spawn(web::serve(listener, pages, config.http_plaintext));
+    }
+    tokio::spawn(super::web_admin::follow(Arc::clone(fences)));
+    tokio::spawn(super::backup::keep(config.clone(), coordinator.clone(), options.events.clone()));
+    tokio::spawn(super::member_note::keep(config.data.clone(), coordinator.clone()));
 }
 
 /// The exit of a node that is to restart. It is a failure, because systemd restarts only a service

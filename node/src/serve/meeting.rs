@@ -153,7 +153,12 @@ async fn form(coordinator: &Coordinator, config: &Config, others: &Admin, formin
         }
     }
     if !config.join.is_empty() && !is_formed(coordinator).await? {
-        tracing::info!("waiting to be added: tenure member add {} {}", config.node, config.advertise);
+        // Only `tenure join` makes this folder, and the leader adds such a node by itself.
+        if config.tls.as_ref().is_some_and(|tls| tls.join(crate::config::OPERATOR_FOLDER).exists()) {
+            tracing::info!("waiting for the leader to add this node");
+        } else {
+            tracing::info!("waiting to be added: tenure member add {} {}", config.node, config.advertise);
+        }
     }
     let mut every = pace();
     while !is_formed(coordinator).await? {

@@ -1,6 +1,7 @@
 //! Takes a snapshot of a share on one node that serves it, after the clients of all nodes have written back their caches.
 
 mod command;
+mod manage;
 mod schedule;
 
 use std::path::{Path, PathBuf};
@@ -20,10 +21,11 @@ use crate::config::SnapshotCommands;
 
 /// How long a member may take to finish the writes under way, and to take a snapshot with the longest time limit of a command.
 const WRITES_WITHIN: Duration = Duration::from_secs(4);
-const SNAPSHOT_WITHIN: Duration = Duration::from_secs(2 * 3600);
+pub(super) const SNAPSHOT_WITHIN: Duration = Duration::from_secs(2 * 3600);
 /// The late clients in one answer.
 const LATE_MAX: usize = 1000;
 const SCHEDULED: &str = "scheduled-";
+const MANUAL: &str = "manual-";
 /// The time in the name of a snapshot, and its length there.
 const STAMP: (&str, usize) = ("%Y%m%dT%H%M%SZ", 16);
 /// The end of the one warning that does not count as a failure of a schedule. A node that is down causes it.
@@ -81,12 +83,18 @@ impl CatalogNode {
         Ok(Record::all(&catalog, Kind::Share).chain(of_file).collect())
     }
 
+    /// The share with this name, of the catalog or of the node's file.
+    pub(super) async fn share_named(&self, name: &str) -> Result<Record, Status> {
+        if let Some(share) = Record::find(&self.newest().await?, Kind::Share, name.trim()) {
+            return Ok(share);
+        }
+        let share = self.all_shares().await?.into_iter().find(|share| lease::case::same(&share.name, name.trim()));
+        share.ok_or_else(|| Status::not_found(format!("there is no share {}: tenure share list shows them", quoted(name))))
+    }
+
     /// Carries out `TakeSnapshot`. A share inside another gets a snapshot of the outer one, which has its streams.
     pub(super) async fn take_snapshot(&self, name: &str) -> Result<pb::TakeSnapshotResponse, Status> {
-        let share = self.all_shares().await?.into_iter().find(|share| lease::case::same(&share.name, name.trim()));
-        let id = share.and_then(|share| share.parsed("inside").or(share.parsed(key::ID)));
-        let share =
-            id.ok_or_else(|| Status::not_found(format!("there is no share {}: tenure share list shows them", quoted(name))))?;
+        let share = outermost_id(&self.share_named(name).await?);
         self.take_anywhere(pb::TakeOwnSnapshotRequest { share, interval: 0 }).await
     }
 
@@ -136,7 +144,7 @@ impl CatalogNode {
         if is_scheduled && !self.claim_interval(request, true).await? {
             return Ok(pb::TakeSnapshotResponse::default());
         }
-        let name = format!("{}{}-{}", if is_scheduled { SCHEDULED } else { "manual-" }, Utc::now().format(STAMP.0), request.share);
+        let name = format!("{}{}-{}", if is_scheduled { SCHEDULED } else { MANUAL }, Utc::now().format(STAMP.0), request.share);
         let maker = Maker { served, commands, share, id: request.share };
         let keep = Schedule::of(share).filter(|_| is_scheduled).map(|schedule| schedule.keep);
         if let Err(why) = maker.create(&name).await {
@@ -181,6 +189,11 @@ impl CatalogNode {
         };
         join_all(members.into_iter().map(ask)).await.into_iter().flatten().collect()
     }
+}
+
+/// The id of the share around this one, or else its own.
+fn outermost_id(share: &Record) -> u64 {
+    share.parsed("inside").or(share.parsed(key::ID)).unwrap_or_default()
 }
 
 fn behind_link(real: &Path) -> String {
@@ -253,15 +266,19 @@ impl Maker<'_> {
     }
 }
 
-/// The scheduled snapshots of a share beyond the newest `keep`, by the names that a node has given them. A command may have added to those.
-fn outdated(entries: &[String], share: u64, keep: usize) -> Vec<&str> {
+/// The name that a node has given a snapshot of this share, within the name of an entry. A command
+/// or CephFS may have added to both ends. `start` is [`SCHEDULED`] or [`MANUAL`].
+fn given_name<'a>(entry: &'a str, start: &str, share: u64) -> Option<&'a str> {
     let ending = format!("-{share}");
-    let own = entries.iter().filter(|entry| !entry.starts_with('_')).filter_map(|entry| {
-        let (name, rest) = entry[entry.find(SCHEDULED)?..].split_at_checked(SCHEDULED.len() + STAMP.1 + ending.len())?;
-        let stamp = name.strip_prefix(SCHEDULED)?.strip_suffix(&ending)?;
-        (chrono::NaiveDateTime::parse_from_str(stamp, STAMP.0).is_ok() && !rest.starts_with(|c: char| c.is_ascii_digit()))
-            .then_some(name)
-    });
+    let (name, rest) = entry[entry.find(start)?..].split_at_checked(start.len() + STAMP.1 + ending.len())?;
+    let stamp = name.strip_prefix(start)?.strip_suffix(&ending)?;
+    (chrono::NaiveDateTime::parse_from_str(stamp, STAMP.0).is_ok() && !rest.starts_with(|c: char| c.is_ascii_digit()))
+        .then_some(name)
+}
+
+/// The given names of a share's scheduled snapshots beyond the newest `keep`.
+fn outdated(entries: &[String], share: u64, keep: usize) -> Vec<&str> {
+    let own = entries.iter().filter(|entry| !entry.starts_with('_')).filter_map(|entry| given_name(entry, SCHEDULED, share));
     let mut own: Vec<&str> = own.collect();
     own.sort_unstable();
     own.truncate(own.len().saturating_sub(keep));

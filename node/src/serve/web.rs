@@ -3,13 +3,13 @@
 mod chart;
 mod files;
 mod metrics;
-mod page;
+pub(super) mod page;
 mod readiness;
 mod seldom;
 mod share_metrics;
 
 use std::net::IpAddr;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
@@ -19,39 +19,27 @@ use axum::http::{HeaderName, StatusCode};
 use axum::middleware::Next;
 use axum::response::{Html, IntoResponse};
 use axum::routing::get;
-use hyper_util::rt::{TokioExecutor, TokioIo};
-use hyper_util::server::conn::auto;
-use hyper_util::service::TowerToHyperService;
 use lease::FileInfo;
 use raft::{Consistency, Coordinator};
 use rpc::ServeOptions;
-use rustix::process::{Resource, getrlimit};
 use serde::Deserialize;
 use tenure_sdk::Admin;
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
 
 use self::seldom::Seldom;
 use super::catalog::CatalogNode;
 use super::chronicle::Chronicle;
 use super::fencing::FenceNode;
+use super::http;
+use super::own_survey::Surveyor;
 use crate::exit::Failure;
-use crate::status::overview::{Overview, overview};
-use crate::status::survey::survey;
+use crate::status::overview::Overview;
 use crate::status::{ClusterReport, file_path};
 
 /// How often the other nodes are asked how they are, and how often all files are looked through for one, however many want to know.
 const EVERY: Duration = Duration::from_secs(1);
-/// How long all nodes together may take to say how they are.
-const SURVEY_WITHIN: Duration = Duration::from_secs(2);
-/// How many may ask at a time; who comes then waits.
-const CONNECTIONS_MAX: usize = 256;
-/// The memory for one request's path and headers.
-const HEADER_BYTES_MAX: usize = 64 << 10;
 /// How long a connection may last, which is for one request.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
-/// How long to wait after a connection could not be accepted.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// The page loads nothing from elsewhere, and nobody shows it as his own.
 const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; \
                       frame-ancestors 'none'";
@@ -75,6 +63,8 @@ pub(super) struct Web {
     found: Seldom<String, Result<Vec<FileInfo>, String>>,
     /// The most shares that another node serves.
     most_shares: Seldom<(), usize>,
+    /// The number of reasons why the cluster is degraded.
+    troubles: Seldom<(), Option<usize>>,
 }
 
 impl Web {
@@ -86,17 +76,38 @@ impl Web {
     ) -> Web {
         let (surveyed, overview, found) = (Seldom::every(EVERY), Seldom::every(EVERY), Seldom::every(EVERY));
         let (catalog, most_shares) = (Arc::clone(&fences.catalog), Seldom::every(EVERY));
-        Web { coordinator, options, chronicle, catalog, fences, cluster, surveyed, overview, found, most_shares }
+        Web {
+            coordinator,
+            options,
+            chronicle,
+            catalog,
+            fences,
+            cluster,
+            surveyed,
+            overview,
+            found,
+            most_shares,
+            troubles: Seldom::every(EVERY),
+        }
     }
 
-    /// None if no node answers, which the survey says too.
+    fn surveyor(&self) -> Surveyor {
+        Surveyor(Arc::clone(&self.fences))
+    }
+
+    /// None while the node stops, which the survey says too.
     async fn overview(&self) -> Option<Overview> {
-        self.overview.get((), async { overview(&self.cluster, page::ROWS_MAX).await.ok() }).await
+        self.overview.get((), Box::pin(async { self.surveyor().overview(page::ROWS_MAX).await.ok() })).await
     }
 
     async fn survey(&self) -> Result<ClusterReport, String> {
-        let survey = async { survey(&self.cluster, SURVEY_WITHIN).await.map_err(|failure| failure.to_string()) };
-        self.surveyed.get((), survey).await
+        let survey = async { self.surveyor().survey().await.map_err(|status| status.message().to_owned()) };
+        self.surveyed.get((), Box::pin(survey)).await
+    }
+
+    /// None while the node stops.
+    async fn troubles(&self) -> Option<usize> {
+        self.troubles.get((), Box::pin(async { self.surveyor().troubles().await.ok() })).await
     }
 
     /// The open files with this path, at most so many. The error says why there is no such file.
@@ -125,6 +136,11 @@ impl Web {
     }
 }
 
+/// The style sheet of the status page.
+pub(super) fn style() -> String {
+    [crate::output::html::STYLE, include_str!("web/status.css")].concat()
+}
+
 /// True if only this machine can mean itself by this value of `Host`. Any other name may be a web site's that resolves to loopback (DNS rebinding).
 fn is_own_host(host: &str) -> bool {
     let Ok(authority) = host.parse::<axum::http::uri::Authority>() else { return false };
@@ -147,41 +163,17 @@ async fn refuse_foreign_host(request: Request, next: Next) -> axum::response::Re
 pub(super) async fn serve(listener: TcpListener, web: Web, is_public: bool) {
     let routes = Router::new()
         .route("/", get(show))
-        .route("/page.css", get(([(CONTENT_TYPE, "text/css; charset=utf-8")], [crate::output::html::STYLE, page::STYLE].concat())))
+        .route("/page.css", get(([(CONTENT_TYPE, "text/css; charset=utf-8")], style())))
         .route("/live.js", get(([(CONTENT_TYPE, "text/javascript; charset=utf-8")], include_str!("web/live.js"))))
         .route("/livez", get("alive\n"))
         .route("/readyz", get(readiness::ready))
         .route("/readyz/shares", get(readiness::ready_with_shares))
+        .route("/healthz", get(readiness::healthy))
         .route("/metrics", get(measure))
-        .fallback((StatusCode::NOT_FOUND, "Not found. The paths are /, /livez, /readyz and /metrics.\n"))
+        .fallback((StatusCode::NOT_FOUND, "Not found. The paths are /, /livez, /readyz, /healthz and /metrics.\n"))
         .with_state(Arc::new(web));
     let routes = if is_public { routes } else { routes.layer(axum::middleware::from_fn(refuse_foreign_host)) };
-    // Browsers must not use up the descriptors that the node keeps for the cluster.
-    let affordable = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit / 32).ok());
-    let most = affordable.unwrap_or(CONNECTIONS_MAX).clamp(1, CONNECTIONS_MAX);
-    let (places, mut connected) = (Arc::new(Semaphore::new(most)), Vec::<Weak<IpAddr>>::new());
-    while let Ok(place) = Arc::clone(&places).acquire_owned().await {
-        let Ok((stream, peer)) = listener.accept().await else {
-            tokio::time::sleep(ACCEPT_PAUSE).await;
-            continue;
-        };
-        // One client with all places would fail the probes, and a supervisor would end the node.
-        let host = Arc::new(smb::host(peer.ip()));
-        connected.retain(|other| other.strong_count() > 0);
-        if connected.iter().filter_map(Weak::upgrade).filter(|other| *other == host).count() >= most.div_ceil(2) {
-            continue;
-        }
-        connected.push(Arc::downgrade(&host));
-        let routes = TowerToHyperService::new(routes.clone());
-        tokio::spawn(async move {
-            let mut server = auto::Builder::new(TokioExecutor::new()).http1_only();
-            server.http1().keep_alive(false).max_buf_size(HEADER_BYTES_MAX);
-            let serving = server.serve_connection(TokioIo::new(stream), routes);
-            // Whoever goes away early, or takes too long, has had his chance.
-            tokio::time::timeout(ANSWERED_WITHIN, serving).await.ok();
-            drop((place, host));
-        });
-    }
+    http::accept(&listener, ANSWERED_WITHIN, |stream, _| http::answer(stream, routes.clone())).await;
 }
 
 async fn measure(State(web): State<Arc<Web>>) -> impl IntoResponse {

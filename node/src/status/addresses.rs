@@ -95,19 +95,17 @@ impl PoolReport {
         grouped.into_iter().map(|((node, problem), addresses)| (node, format!("cannot take {}: {problem}", addresses.join(", "))))
     }
 
-    /// The addresses for which no node answers.
-    pub(crate) fn unheld(&self) -> Vec<&str> {
-        self.addresses.iter().filter(|report| report.node.is_none()).map(|report| report.address.as_str()).collect()
+    pub(crate) fn table(&self) -> String {
+        table(&["ADDRESS", "NODE", "INTERFACE", "CONNECTIONS#", "STANDBY"], self.rows())
     }
 }
 
 impl Report for PoolReport {
     fn for_people(&self) -> String {
         if self.addresses.is_empty() {
-            return "No address pool: no node that answers has smb.addresses in its configuration".to_owned();
+            return "No address pool: tenure address add makes one".to_owned();
         }
         let problems: Vec<String> = self.problems().map(|(node, problem)| format!("{node} {problem}")).collect();
-        let shown = table(&["ADDRESS", "NODE", "INTERFACE", "CONNECTIONS#", "STANDBY"], self.rows());
-        format!("{shown}\n\n{}", problems.join("\n")).trim_end().to_owned()
+        format!("{}\n\n{}", self.table(), problems.join("\n")).trim_end().to_owned()
     }
 }

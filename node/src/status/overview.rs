@@ -55,11 +55,23 @@ pub(crate) fn add_sample(sum: &mut pb::TrafficSample, sample: &pb::TrafficSample
 /// Asks all members. It lists the `sessions_max` sessions that wait the most.
 pub(crate) async fn overview(cluster: &Admin, sessions_max: usize) -> Result<Overview, Failure> {
     let (_, addresses) = nodes::members(cluster).await.map_err(Failure::unanswered)?;
+    Ok(of_nodes(cluster, &addresses, None, sessions_max).await)
+}
+
+/// Asks these members. A node that asks passes its `own` answer, so that its shares never go missing.
+pub(crate) async fn of_nodes(
+    cluster: &Admin,
+    addresses: &BTreeMap<u64, String>,
+    own: Option<pb::DescribeFileServerResponse>,
+    sessions_max: usize,
+) -> Overview {
     let quick = cluster.clone().within(ANSWER_WITHIN);
-    let described =
-        join_all(addresses.values().map(|address| quick.describe_file_server(address, pb::DescribeFileServerRequest {})));
-    let (described, sessions) = tokio::join!(described, sessions::of_nodes(&quick, &addresses, SESSIONS_COMPARED_MAX));
-    Ok(Overview::of(&described.into_iter().flatten().collect::<Vec<_>>(), sessions.busiest(sessions_max)))
+    let others = addresses.iter().filter(|(node, _)| own.as_ref().is_none_or(|own| own.node != **node));
+    let described = join_all(others.map(|(_, address)| quick.describe_file_server(address, pb::DescribeFileServerRequest {})));
+    let (described, sessions) = tokio::join!(described, sessions::of_nodes(&quick, addresses, SESSIONS_COMPARED_MAX));
+    let mut described: Vec<_> = described.into_iter().flatten().chain(own).collect();
+    described.sort_by_key(|answer| answer.node);
+    Overview::of(&described, sessions.busiest(sessions_max))
 }
 
 impl Overview {
@@ -72,7 +84,9 @@ impl Overview {
                     .or_insert_with(|| ShareOverview { name: share.name.clone(), ..Default::default() });
                 all.serving += u64::from(share.working);
                 all.lacking.extend((!share.working).then(|| NodeId::new(node.node).to_string()));
-                (all.size_bytes, all.free_bytes) = (all.size_bytes, all.free_bytes).max((share.size_bytes, share.free_bytes));
+                if share.size_bytes > 0 && (all.size_bytes == 0 || share.free_bytes < all.free_bytes) {
+                    (all.size_bytes, all.free_bytes) = (share.size_bytes, share.free_bytes);
+                }
                 all.connections += share.connections;
                 add_sample(&mut all.traffic, &share.traffic.unwrap_or_default());
             }

@@ -1,6 +1,6 @@
 //! The SMB sessions of all nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -14,7 +14,7 @@ use tenure_sdk::{Admin, AdminError};
 use super::nodes;
 use super::session_traffic::{self, TrafficReport};
 use crate::exit::Failure;
-use crate::output::{Report, roughly, table};
+use crate::output::{Report, count, roughly, some_of, table};
 
 /// How long one node may take for a page.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -65,6 +65,19 @@ impl SessionsReport {
                 roughly(Duration::from_secs(age_seconds)),
             ]
         })
+    }
+
+    /// A sentence that counts the clients, and names some of their users.
+    pub(crate) fn who(&self, session_count: u64) -> String {
+        let users = some_of(self.sessions.iter().map(|session| session.user.as_str()).collect::<BTreeSet<_>>());
+        match self.sessions.iter().map(|session| &session.client).collect::<BTreeSet<_>>().len() {
+            _ if self.more || !self.unanswered.is_empty() => {
+                format!("Clients have {}: tenure session list shows them.", count(session_count, "session"))
+            }
+            0 => "No client is connected.".to_owned(),
+            1 => format!("1 client is connected: {users}."),
+            clients => format!("{clients} clients are connected: {users}."),
+        }
     }
 
     /// The `limit` sessions that wait the most, in that order.

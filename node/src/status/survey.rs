@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures::future::{join_all, join3};
 use lease::ServerId;
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
@@ -11,11 +12,62 @@ use tenure_sdk::{Admin, AdminError};
 use super::addresses::MemberAddress;
 use super::domain::DomainReport;
 use super::fences::FenceReport;
+use super::health::Health;
+use super::shares::ClusterShare;
 use super::{ClusterReport, FailoverReport, MemberReport, Reach, ShareReport, TableReport, nodes};
 use crate::exit::Failure;
 
 /// How long a node may take before it counts as down.
-const UP_WITHIN: Duration = Duration::from_secs(1);
+pub(crate) const UP_WITHIN: Duration = Duration::from_secs(1);
+
+/// The answers of the nodes that are up, by the nodes' ids.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Answers {
+    pub(crate) statuses: BTreeMap<u64, pb::StatusResponse>,
+    pub(crate) fencing: BTreeMap<u64, pb::DescribeFencingResponse>,
+    pub(crate) shares: BTreeMap<u64, pb::SummarizeSharesResponse>,
+    pub(crate) domain: Option<DomainReport>,
+}
+
+impl Answers {
+    /// Asks these nodes at once. A node of an older version does not know all of the calls.
+    pub(crate) async fn of_nodes(cluster: &Admin, addresses: &BTreeMap<u64, String>) -> Answers {
+        let asked = addresses.values().map(|address| {
+            let fencing = cluster.describe_fencing(address, pb::DescribeFencingRequest {});
+            join3(cluster.status_of(address), fencing, summary_of(cluster, address))
+        });
+        let mut answers = Answers::default();
+        for (id, (status, fencing, shares)) in addresses.keys().zip(join_all(asked).await) {
+            // Another node may have taken the address over.
+            let Some(status) = status.ok().filter(|status| status.node == *id) else { continue };
+            answers.statuses.insert(*id, status);
+            answers.fencing.extend(fencing.map(|fencing| (*id, fencing)));
+            answers.shares.extend(shares.map(|shares| (*id, shares)));
+        }
+        answers
+    }
+
+    /// Adds the leader's report on the domain.
+    pub(crate) async fn with_domain(self, cluster: &Admin, addresses: &BTreeMap<u64, String>) -> Answers {
+        let leader = leader(&self.statuses).and_then(|leader| addresses.get(&leader.node));
+        Answers { domain: DomainReport::ask(cluster, leader).await, ..self }
+    }
+}
+
+async fn summary_of(cluster: &Admin, address: &str) -> Result<pb::SummarizeSharesResponse, AdminError> {
+    let summary = cluster.summarize_shares(address, pb::SummarizeSharesRequest {}).await;
+    let Err(AdminError::Refused(_)) = summary else { return summary };
+    // An older version has the figures in another call.
+    let described = cluster.describe_file_server(address, pb::DescribeFileServerRequest {}).await?;
+    let shares =
+        described.shares.into_iter().map(|pb::ShareActivity { name, size_bytes, free_bytes, connections, .. }| pb::ShareSummary {
+            name,
+            space: Some(pb::ShareSpace { free_bytes, size_bytes, ..Default::default() }),
+            read_only: false,
+            connections,
+        });
+    Ok(pb::SummarizeSharesResponse { shares: shares.collect(), sessions: described.sessions, is_own_client: false })
+}
 
 /// Asks any node who the members are, then each of them how it is. What the leader says of the cluster counts, if it answers.
 pub(crate) async fn survey(cluster: &Admin, timeout: Duration) -> Result<ClusterReport, Failure> {
@@ -24,15 +76,28 @@ pub(crate) async fn survey(cluster: &Admin, timeout: Duration) -> Result<Cluster
 
 /// The same, with what each node that is up says of itself.
 pub(crate) async fn ask(cluster: &Admin, timeout: Duration) -> Result<(ClusterReport, BTreeMap<u64, pb::StatusResponse>), Failure> {
-    let (first, addresses) = nodes::members(cluster).await.map_err(Failure::unanswered)?;
-    let answers = nodes::statuses(&cluster.clone().within(UP_WITHIN.min(timeout)), &addresses).await;
-    let answers: BTreeMap<u64, pb::StatusResponse> =
-        answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).filter(|(id, answer)| answer.node == *id).collect();
-    // Only the leader knows why a fence has failed. One of an older version has none.
-    let leader = leader(&answers).and_then(|leader| Some((leader.node, addresses.get(&leader.node)?.clone())));
-    let (quick, leaders) = (cluster.clone().within(UP_WITHIN.min(timeout)), leader.into_iter().collect::<BTreeMap<_, _>>());
-    let (fencing, domain) = tokio::join!(nodes::fencing(&quick, &leaders), DomainReport::ask(&quick, leaders.values().next()));
-    Ok((report(first, &answers, &fencing, domain), answers))
+    let Survey { report, answers, .. } = Survey::take(cluster, UP_WITHIN.min(timeout)).await?;
+    Ok((report, answers.statuses))
+}
+
+/// A command's survey, with the means to ask the same nodes more.
+pub(crate) struct Survey {
+    pub(crate) report: ClusterReport,
+    pub(crate) answers: Answers,
+    /// The addresses of the nodes that have answered.
+    pub(crate) addresses: BTreeMap<u64, String>,
+    /// A client that is connected to these nodes.
+    pub(crate) connected: Admin,
+}
+
+impl Survey {
+    pub(crate) async fn take(cluster: &Admin, up_within: Duration) -> Result<Survey, Failure> {
+        let (first, mut addresses) = nodes::members(cluster).await.map_err(Failure::unanswered)?;
+        let connected = cluster.clone().keeping_connections().within(up_within);
+        let answers = Answers::of_nodes(&connected, &addresses).await.with_domain(&connected, &addresses).await;
+        addresses.retain(|node, _| answers.statuses.contains_key(node));
+        Ok(Survey { report: report(first, &answers), answers, addresses, connected })
+    }
 }
 
 /// The node that says that it leads, in the newest term. A deposed leader that has not noticed yet is in an older one.
@@ -40,14 +105,10 @@ pub(crate) fn leader(answers: &BTreeMap<u64, pb::StatusResponse>) -> Option<&pb:
     answers.values().filter(|answer| answer.leader == Some(answer.node)).max_by_key(|answer| answer.term)
 }
 
-/// What the answers come to together.
-pub(crate) fn report(
-    first: pb::StatusResponse,
-    answers: &BTreeMap<u64, pb::StatusResponse>,
-    fencing: &BTreeMap<u64, Result<pb::DescribeFencingResponse, AdminError>>,
-    domain: Option<DomainReport>,
-) -> ClusterReport {
-    let leader = leader(answers);
+/// Combines the answers. Without a leader, `first` names the members.
+pub(crate) fn report(first: pb::StatusResponse, all: &Answers) -> ClusterReport {
+    let (answers, leader) = (&all.statuses, leader(&all.statuses));
+    let own_clients = all.shares.values().filter(|node| node.is_own_client).count() as u64;
     let known = leader.cloned().unwrap_or(first);
     let committed = answers.values().map(|answer| answer.committed_index).max().unwrap_or(known.committed_index);
     let members = known.members.iter().map(|member| member_report(member, answers.get(&member.node), committed)).collect();
@@ -62,8 +123,11 @@ pub(crate) fn report(
         failover: known.failover.map(|failover| FailoverReport { took_ms: failover.took_ms, ago_ms: failover.ago_ms }),
         survives_failures: None,
         members,
-        fences: leader.and_then(|leader| fencing.get(&leader.node)?.as_ref().ok()).map(FenceReport::all).unwrap_or_default(),
-        domain,
+        shares: ClusterShare::all(all),
+        // Only the leader knows why a fence has failed.
+        fences: leader.and_then(|leader| all.fencing.get(&leader.node)).map(FenceReport::all).unwrap_or_default(),
+        domain: all.domain.clone(),
+        health: Health::default(),
         table: TableReport {
             leases: counts.leases,
             breaks_in_flight: counts.breaking,
@@ -71,13 +135,13 @@ pub(crate) fn report(
             opens: counts.opens,
             used_freely: counts.free_reads + counts.free_writes,
             files: counts.files,
-            sessions: counts.sessions,
-            clients: counts.clients,
+            sessions: counts.sessions.saturating_sub(own_clients),
+            clients: counts.clients.saturating_sub(own_clients),
             servers: counts.servers,
         },
         log_time_ms: known.log_time_ms,
     };
-    report.sum_up(leader.map(Reach::of).unwrap_or_default());
+    report.sum_up(leader.map(Reach::of).unwrap_or_default(), all);
     report
 }
 

@@ -1,6 +1,6 @@
 //! The sentence that an operator reads first is right for each state of a cluster.
 
-use super::{ClusterReport, FailoverReport, MemberReport, Reach, TableReport, survives};
+use super::{Answers, ClusterReport, FailoverReport, Health, MemberReport, Reach, TableReport, survives};
 use crate::output::Report;
 
 fn member(node: &str, role: &str, up: bool) -> MemberReport {
@@ -31,12 +31,14 @@ fn report(leader: Option<&str>, members: Vec<MemberReport>) -> ClusterReport {
         failover: None,
         survives_failures: None,
         members,
+        shares: Vec::new(),
+        health: Health::default(),
         fences: Vec::new(),
         domain: None,
         table: TableReport { leases: 2, breaks_in_flight: 1, files: 1, ..TableReport::default() },
         log_time_ms: 1500,
     };
-    report.sum_up(Reach::default());
+    report.sum_up(Reach::default(), &Answers::default());
     report
 }
 
@@ -61,9 +63,9 @@ fn each_state_has_its_sentence() {
 fn a_leader_that_hears_a_majority_serves() {
     let members = vec![member("n1", "voter", false), member("n2", "leader", true), member("n3", "voter", false)];
     let mut report = report(Some("n2"), members);
-    report.sum_up(Reach { heard: 3, spare: None });
+    report.sum_up(Reach { heard: 3, spare: None }, &Answers::default());
     assert_eq!(report.summary, "Degraded, no answer here from n1 and n3: n2 leads in term 3, 1 of 3 voters up, survives 1 failure");
-    report.sum_up(Reach { heard: 1, spare: None });
+    report.sum_up(Reach { heard: 1, spare: None }, &Answers::default());
     assert!(report.summary.starts_with("Not serving: leader n2 has no majority"), "{}", report.summary);
 }
 
@@ -98,7 +100,7 @@ fn a_failover_is_told_with_how_long_it_took_and_how_long_ago_it_was() {
     for (ago_ms, ago) in [(5_000, "5 s"), (600_000, "10 min"), (3 * 3_600_000, "3 h"), (4 * 86_400_000, "4 days")] {
         let mut report = report(Some("n2"), vec![member("n1", "voter", true), member("n2", "leader", true)]);
         report.failover = Some(FailoverReport { took_ms: 310, ago_ms });
-        report.sum_up(Reach::default());
+        report.sum_up(Reach::default(), &Answers::default());
         assert!(report.summary.ends_with(&format!(", last failover {ago} ago took 310 ms")), "{}", report.summary);
     }
 }

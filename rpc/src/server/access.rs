@@ -1,5 +1,7 @@
 //! Who may call what. What is not allowed here is refused.
 
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
@@ -34,6 +36,7 @@ fn is_served(listener: Listener, service: &str, call: &str) -> bool {
             | "tenure.v1.CertificateService"
             | "tenure.v1.DomainService"
             | "tenure.v1.FileServerService"
+            | "tenure.v1.ManagementService"
             | "tenure.v1.MembershipService"
             | "tenure.v1.TrafficService",
         ) => looks(call),
@@ -50,6 +53,7 @@ fn is_served(listener: Listener, service: &str, call: &str) -> bool {
             | "tenure.v1.StorageService"
             | "tenure.v1.ChangeService"
             | "tenure.v1.ConsoleService"
+            | "tenure.v1.NodeTaskService"
             | "tenure.v1.NetlogonService"
             | "tenure.peer.v1.PeerService",
         ) => false,
@@ -86,6 +90,11 @@ fn looks(call: &str) -> bool {
             | "ListCertificates"
             | "DescribeDomain"
             | "LookUpIds"
+            | "SummarizeShares"
+            | "ListShareUsage"
+            | "ListShareSnapshots"
+            | "ListOpenFiles"
+            | "DescribeWebAdmin"
     )
 }
 
@@ -102,6 +111,7 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         | "tenure.v1.StorageService"
         | "tenure.v1.ChangeService"
         | "tenure.v1.ConsoleService"
+        | "tenure.v1.NodeTaskService"
         | "tenure.v1.NetlogonService" => {
             matches!(role, Role::Node(_))
         }
@@ -113,10 +123,15 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.v1.CatalogService" if matches!(call, "ReadCatalog" | "ExportCatalog") => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.CatalogService" => matches!(call, "ChangeCatalog" | "CreateToken") && role == Role::Admin,
         // The status page of a node shows the whole cluster.
-        "tenure.v1.FileServerService" | "tenure.v1.FenceService" | "tenure.v1.TrafficService" if looks(call) => {
+        "tenure.v1.FileServerService" | "tenure.v1.FenceService" | "tenure.v1.TrafficService" | "tenure.v1.ManagementService"
+            if looks(call) =>
+        {
             matches!(role, Role::Admin | Role::Viewer | Role::Node(_))
         }
         "tenure.v1.FileServerService" => matches!(call, "CloseOpen" | "TakeSnapshot") && role == Role::Admin,
+        "tenure.v1.ManagementService" => {
+            matches!(call, "DeleteShareSnapshot" | "EndUserSessions" | "SetWebAdmin") && role == Role::Admin
+        }
         "tenure.v1.MembershipService" => call == "SetMemberAddress" && role == Role::Admin,
         // A node enters in the log whatever it wants; that of its SMB front end needs no certificate of its own.
         "tenure.v1.LeaseService" | "tenure.v1.IntentService" | "tenure.v1.ActionService" => {
@@ -151,14 +166,34 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
     }
 }
 
+/// The call that is being answered.
+#[derive(Clone)]
+struct Call {
+    caller: Caller,
+    /// The administrator's name, if a password has proved it. A certificate names only roles.
+    person: Option<Arc<str>>,
+    /// Counts refusals.
+    activity: Activity,
+}
+
 tokio::task_local! {
-    /// Who makes the call that is being answered, and where refusals are counted.
-    static CALL: (Caller, Activity);
+    static CALL: Call;
 }
 
 /// Who makes the call that is being answered.
 pub fn caller() -> Caller {
-    CALL.try_with(|(caller, _)| caller.clone()).unwrap_or_default()
+    CALL.try_with(|call| call.caller.clone()).unwrap_or_default()
+}
+
+/// The caller's name in the audit log.
+pub(crate) fn caller_name() -> String {
+    CALL.try_with(|call| Some(format!("user {}", call.person.as_ref()?))).ok().flatten().unwrap_or_else(|| caller().names())
+}
+
+/// Runs work with the role admin, for an administrator whose password the node has checked.
+pub fn as_administrator<F: Future>(name: &str, from: SocketAddr, work: F) -> impl Future<Output = F::Output> + use<F> {
+    let caller = Caller { address: Some(from), roles: Some(Arc::new([Role::Admin])) };
+    CALL.scope(Call { caller, person: Some(name.into()), activity: Activity::default() }, work)
 }
 
 /// Has work for a caller go on if he gives up, under his name.
@@ -190,7 +225,7 @@ fn speaks(may: impl Fn(Role) -> bool, what: impl Fn() -> String) -> Result<(), S
         Some(roles) if !roles.iter().any(|role| may(*role)) => {
             let refusal = refused(&roles, &what());
             // Outside of a call there is nobody to refuse.
-            CALL.try_with(|(_, activity)| activity.refuse()).ok();
+            CALL.try_with(|call| call.activity.refuse()).ok();
             tracing::warn!(target: "audit", from = caller().place(), reason = refusal.message(), "refused");
             Err(refusal)
         }
@@ -267,7 +302,7 @@ where
             tracing::warn!(target: "audit", from = caller.place(), call = request.uri().path(), reason = refusal.message(), "refused");
             return Box::pin(std::future::ready(Ok(refusal.into_http())));
         }
-        Box::pin(CALL.scope((caller, self.access.activity.clone()), self.service.call(request)))
+        Box::pin(CALL.scope(Call { caller, person: None, activity: self.access.activity.clone() }, self.service.call(request)))
     }
 }
 

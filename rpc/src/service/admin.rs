@@ -44,6 +44,11 @@ pub(crate) struct Admin {
     shutdown: CancellationToken,
 }
 
+/// The node's `AdminService`, for calls from its own process. Such calls need no connection.
+pub fn own_admin_service(coordinator: Coordinator, options: &ServeOptions) -> impl pb::admin_service_server::AdminService + use<> {
+    Admin::new(coordinator, options, CancellationToken::new())
+}
+
 impl Admin {
     pub(crate) fn new(coordinator: Coordinator, options: &ServeOptions, shutdown: CancellationToken) -> Admin {
         Admin { coordinator, options: Arc::new(options.clone()), shutdown }

@@ -50,6 +50,7 @@ pub(crate) fn grammar() -> &'static Grammar {
                 "fence.proto",
                 "rate.proto",
                 "traffic.proto",
+                "management.proto",
             ]
             .iter()
             .any(|name| file.name().ends_with(name));

@@ -9,6 +9,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use rpc::proto::v1 as pb;
 
+pub(super) use self::pass_through::refusal_cause;
 use super::kerberos::{self, Accepted, KerberosError, Member};
 use super::ntlm::{self, Authenticated, Challenged, MIC_BYTES, NtlmError, Side};
 use super::protection::Mechanism;
@@ -22,6 +23,12 @@ pub const TOKEN_BYTES_MAX: usize = 16 * 1024;
 
 /// Seconds from 1601 to 1970.
 const FILETIME_UNIX_EPOCH_SECONDS: u64 = 11_644_473_600;
+
+pub(super) fn filetime_now() -> u64 {
+    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let seconds = since_1970.as_secs().saturating_add(FILETIME_UNIX_EPOCH_SECONDS);
+    seconds.saturating_mul(10_000_000).saturating_add(u64::from(since_1970.subsec_nanos() / 100))
+}
 
 /// One authentication of one client. Each SESSION_SETUP exchange, a reauthentication too, has an acceptor of its own.
 #[derive(Debug)]
@@ -87,10 +94,7 @@ struct Negotiation {
 impl Acceptor {
     /// An acceptor with a random challenge and the time of now.
     pub fn new(names: &ServerNames) -> Self {
-        let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let seconds = since_1970.as_secs().saturating_add(FILETIME_UNIX_EPOCH_SECONDS);
-        let now = seconds.saturating_mul(10_000_000).saturating_add(u64::from(since_1970.subsec_nanos() / 100));
-        Self::with_challenge(names, rand::random(), now)
+        Self::with_challenge(names, rand::random(), filetime_now())
     }
 
     /// An acceptor with a given challenge and time (FILETIME): for the examples of the specification. A challenge that comes twice lets an

@@ -82,6 +82,12 @@ impl Handle {
         Ok(self.limited_folders()?.iter().map(LimitedFolder::quota).collect())
     }
 
+    /// The disk quota of the user who owns this file or folder.
+    #[doc(hidden)]
+    pub fn quota_of_owner(&self) -> Result<Option<Quota>> {
+        self.user_quota(identity::facts(&self.file)?.stx_uid)
+    }
+
     /// The sizes of the file system that it is on.
     #[doc(hidden)]
     pub fn space(&self) -> Result<Space> {

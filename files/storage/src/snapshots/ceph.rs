@@ -58,7 +58,20 @@ impl Volume {
         sys::list_owned(self.own_ceph_snapshots()?)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
     }
 
-    /// Removes one of those.
+    /// Removes a snapshot of CephFS from the root, or else from the nearest folder above that has it.
+    #[doc(hidden)]
+    pub fn remove_nearest_ceph_snapshot(&self, name: &str, may_be_above: bool) -> Result<()> {
+        let mut levels = 0;
+        while let Some(folder) = self.ceph_snapshots_above(levels)? {
+            match unlinkat(folder, name, AtFlags::REMOVEDIR) {
+                Err(Errno::NOENT) if may_be_above => levels += 1,
+                removed => return Ok(removed?),
+            }
+        }
+        Err(Error::NotFound)
+    }
+
+    /// Removes a snapshot that [`ceph_snapshot_names`](Volume::ceph_snapshot_names) lists.
     pub fn remove_ceph_snapshot(&self, name: &str) -> Result<()> {
         Ok(unlinkat(self.own_ceph_snapshots()?, name, AtFlags::REMOVEDIR)?)
     }

@@ -3,7 +3,7 @@
 use lease::case;
 use rpc::proto::v1 as pb;
 use serde::ser::{Serialize, SerializeMap as _, Serializer};
-use tenure_catalog::key::Flag;
+use tenure_catalog::key::{DISABLED, Flag};
 use tenure_catalog::{Kind, Record, Type, document, quoted};
 use tenure_sdk::Admin;
 
@@ -19,6 +19,8 @@ struct Shown {
     record: Record,
     /// It is in the file of the node that has answered, and not in the catalog.
     from_file: bool,
+    /// The table for people leaves out the keys that have their default.
+    only_set: bool,
 }
 
 impl Shown {
@@ -64,8 +66,10 @@ impl Report for Shown {
             None => Flag::of(key, of_type).map_or_else(|| values.join(", "), |flag| self.record.flag(&flag).to_string()),
         };
         let name = (!self.record.kind.is_single()).then(|| vec!["name".to_owned(), self.record.name.clone()]);
-        let rows = self.keys().map(|(key, of_type, values)| vec![key.to_owned(), value(key, of_type, values)]);
-        table(&["KEY", "VALUE"], name.into_iter().chain(rows)) + if self.from_file { FROM_FILES } else { "" }
+        let keys = self.keys().filter(|(_, _, values)| !self.only_set || !values.is_empty());
+        let rows = keys.map(|(key, of_type, values)| vec![key.to_owned(), value(key, of_type, values)]);
+        let defaults = if self.only_set { "\nThe other keys have their defaults: --all shows them." } else { "" };
+        table(&["KEY", "VALUE"], name.into_iter().chain(rows)) + defaults + if self.from_file { FROM_FILES } else { "" }
     }
 }
 
@@ -92,7 +96,7 @@ impl Report for Listed {
             let from_file = shown.from_file.then(|| "(in the node's file)".to_owned());
             set.map(|(key, _, values)| format!("{key}={}", values.join(","))).chain(from_file).collect::<Vec<_>>().join(" ")
         };
-        let has_others = *kind == Kind::Share;
+        let has_others = *kind == Kind::Share || records.iter().any(|shown| shown.record.flag(DISABLED));
         let row = |shown: &Shown| {
             let values = keys.iter().map(|key| shown.record.list(key).join(","));
             std::iter::once(shown.record.name.clone()).chain(values).chain(has_others.then(|| others(shown))).collect()
@@ -124,13 +128,21 @@ pub(crate) async fn read(cluster: &Admin, kind: Kind, name: &str) -> Result<Vec<
 }
 
 pub(crate) async fn list(kind: Kind, remote: &Remote) -> Result<(), Failure> {
-    let mut records: Vec<Shown> =
-        read(&cluster(remote)?, kind, "").await?.into_iter().map(|(record, from_file)| Shown { record, from_file }).collect();
+    let mut records: Vec<Shown> = read(&cluster(remote)?, kind, "")
+        .await?
+        .into_iter()
+        .map(|(record, from_file)| Shown { record, from_file, only_set: true })
+        .collect();
     records.sort_by_cached_key(|shown| case::fold(&shown.record.name));
     output::print(&Listed(kind, records), remote.output)
 }
 
 pub(crate) async fn show(kind: Kind, name: &str, remote: &Remote) -> Result<(), Failure> {
+    show_keys(kind, name, remote, false).await
+}
+
+/// JSON has all keys, even with `only_set`.
+pub(crate) async fn show_keys(kind: Kind, name: &str, remote: &Remote, only_set: bool) -> Result<(), Failure> {
     let found = read(&cluster(remote)?, kind, name).await?.pop().filter(|_| kind.is_single() || !name.is_empty());
     let (record, from_file) =
         found.or_else(|| matches!(kind, Kind::Server | Kind::Idmap).then(|| (Record::new(kind, ""), false))).ok_or_else(|| {
@@ -140,5 +152,5 @@ pub(crate) async fn show(kind: Kind, name: &str, remote: &Remote) -> Result<(), 
                 if kind.is_single() { String::new() } else { format!(" {}", quoted(name)) }
             ))
         })?;
-    output::print(&Shown { record, from_file }, remote.output)
+    output::print(&Shown { record, from_file, only_set }, remote.output)
 }

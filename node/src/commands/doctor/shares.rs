@@ -1,63 +1,11 @@
-//! The checks of `tenure doctor` that concern shares: their state and space on each node, and the differences between the nodes.
+//! The differences between the nodes' shares, users and addresses, for `tenure doctor`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 
-use super::{Finding, Verdict, finding, of_room};
-
-/// Shares of one node that get a line each. With more, those that are in order share one line.
-const LISTED_MAX: usize = 5;
-
-/// The state of a node's shares. `described` is none for a node of an older version.
-pub(crate) fn of_node(status: &pb::StatusResponse, described: Option<&pb::DescribeSharesResponse>) -> Vec<Finding> {
-    let spaces: BTreeMap<&str, pb::ShareSpace> =
-        described.iter().flat_map(|node| &node.shares).filter_map(|share| Some((share.name.as_str(), share.space?))).collect();
-    let mut findings = Vec::new();
-    let (mut in_order, mut least_percent) = (0, None);
-    for pb::ShareStatus { name, served, problems, file_system, .. } in &status.shares {
-        let mut own = Vec::new();
-        let mut say = |verdict, check, found| own.push(finding(verdict, status.node, check, found));
-        if *served {
-            say(Verdict::Ok, "share", format!("'{name}' is served: {file_system}"));
-        }
-        for problem in problems {
-            let is_bad = !*served || [rpc::ENDANGERS_DATA, rpc::HANGS].iter().any(|start| problem.starts_with(start));
-            let verdict = if is_bad { Verdict::Bad } else { Verdict::Warning };
-            say(verdict, "share", format!("'{name}'{}: {problem}", if *served { "" } else { " is not served" }));
-        }
-        let space = spaces.get(name.as_str()).copied().unwrap_or_default();
-        let bytes = of_room(space.free_bytes, space.size_bytes);
-        if let Some((verdict, percent)) = bytes {
-            let (free, size) = (in_units(space.free_bytes), in_units(space.size_bytes));
-            say(verdict, "share space", format!("'{name}' has {percent} % free, {free} of {size}"));
-        }
-        if let Some((verdict, percent)) = of_room(space.free_inodes, space.inodes).filter(|(verdict, _)| *verdict != Verdict::Ok) {
-            say(
-                verdict,
-                "share space",
-                format!("'{name}' has {percent} % of its inodes free, for {} more files", space.free_inodes),
-            );
-        }
-        if own.iter().all(|finding| finding.verdict == Verdict::Ok) {
-            in_order += 1;
-            least_percent = least_percent.into_iter().chain(bytes.map(|(_, percent)| percent)).min();
-        }
-        findings.append(&mut own);
-    }
-    if status.shares.len() > LISTED_MAX {
-        findings.retain(|finding| finding.verdict != Verdict::Ok);
-        let room = least_percent.map(|percent| format!(", with at least {percent} % free")).unwrap_or_default();
-        let found = format!("{in_order} of {} shares are served and in order{room}", status.shares.len());
-        findings.extend((in_order > 0).then(|| finding(Verdict::Ok, status.node, "share", found)));
-    }
-    findings
-}
-
-fn in_units(bytes: u64) -> String {
-    indicatif::HumanBytes(bytes).to_string()
-}
+use crate::status::health::{Finding, LISTED_MAX, Verdict};
 
 /// The differences between the shares, users and pool addresses of the nodes that run an SMB server.
 pub(crate) fn differences(
@@ -66,7 +14,7 @@ pub(crate) fn differences(
 ) -> Vec<Finding> {
     let servers: BTreeSet<u64> = described.iter().filter(|(_, node)| node.serves_smb).map(|(node, _)| *node).collect();
     let mut findings = Vec::new();
-    let mut say = |verdict, check, found| findings.push(Finding { verdict, subject: "cluster".to_owned(), check, found });
+    let mut say = |verdict, check, found| findings.push(Finding::of_cluster(verdict, check, found));
     let mut shares: BTreeMap<String, BTreeMap<u64, &pb::ShareDescription>> = BTreeMap::new();
     let mut addresses: BTreeMap<&str, BTreeSet<u64>> = BTreeMap::new();
     for (node, description) in described {
@@ -122,15 +70,18 @@ fn named<'a>(nodes: impl IntoIterator<Item = &'a u64>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{BTreeMap, Finding, Verdict, differences, of_node, pb};
+    use super::{BTreeMap, Finding, Verdict, differences, pb};
 
     fn lines(findings: &[Finding]) -> Vec<(Verdict, &str)> {
         findings.iter().map(|finding| (finding.verdict, finding.found.as_str())).collect()
     }
 
-    fn share(name: &str, free_bytes: u64, read_only: bool) -> pb::ShareDescription {
-        let space = Some(pb::ShareSpace { free_bytes, size_bytes: 100, ..Default::default() });
-        pb::ShareDescription { name: name.to_owned(), settings: [("read_only".to_owned(), read_only.to_string())].into(), space }
+    fn share(name: &str, read_only: bool) -> pb::ShareDescription {
+        pb::ShareDescription {
+            name: name.to_owned(),
+            settings: [("read_only".to_owned(), read_only.to_string())].into(),
+            space: None,
+        }
     }
 
     fn node(shares: Vec<pb::ShareDescription>) -> pb::DescribeSharesResponse {
@@ -138,28 +89,10 @@ mod tests {
     }
 
     #[test]
-    fn of_many_shares_only_those_with_a_problem_are_listed() {
-        let described =
-            node((0..300).map(|number| share(&format!("s{number}"), if number == 7 { 0 } else { 40 }, false)).collect());
-        let served =
-            |share: &pb::ShareDescription| pb::ShareStatus { name: share.name.clone(), served: true, ..Default::default() };
-        let mut status = pb::StatusResponse { shares: described.shares.iter().map(served).collect(), ..Default::default() };
-        status.shares[9].problems.push(format!("{}stale", rpc::ENDANGERS_DATA));
-        assert_eq!(
-            lines(&of_node(&status, Some(&described))),
-            [
-                (Verdict::Bad, "'s7' has 0 % free, 0 B of 100 B"),
-                (Verdict::Bad, "'s9': clients can read old data or lose writes: stale"),
-                (Verdict::Ok, "298 of 300 shares are served and in order, with at least 40 % free"),
-            ]
-        );
-    }
-
-    #[test]
     fn differences_between_smb_servers_are_named() {
         let described = BTreeMap::from([
-            (1, node(vec![share("a", 9, false), share("b", 9, false)])),
-            (2, node(vec![share("A", 9, true)])),
+            (1, node(vec![share("a", false), share("b", false)])),
+            (2, node(vec![share("A", true)])),
             (3, pb::DescribeSharesResponse::default()),
         ]);
         let addresses = vec![pb::AddressStatus { address: "10.0.0.50".to_owned(), ..Default::default() }];

@@ -19,7 +19,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// The arguments of `tenure file close`.
 #[derive(Debug, Args)]
 pub(crate) struct FileClose {
-    /// The open's id from tenure file who, such as o5
+    /// The open's id from tenure file list or tenure file who, such as o5
     #[arg(value_name = "OPEN", value_parser = open)]
     pub(crate) open: OpenId,
     #[command(flatten)]

@@ -138,7 +138,7 @@ fn renew_catalog(backup: &mut Backup, authorities: Authorities, token: &Token) -
     let cluster = draft.single(Kind::Cluster);
     let first = backup.members().iter().map(|(node, _)| node.get() + 1).chain(cluster.parsed("next_node")).max().unwrap_or(1);
     let node = (first..u64::MAX).find(|id| backup.state().servers().all(|server| server.id.get() != *id)).unwrap_or(first);
-    for kind in [Kind::Machine, Kind::Newcomer, Kind::Token] {
+    for kind in [Kind::Machine, Kind::Newcomer, Kind::Token, Kind::WebLogon] {
         draft.delete_all(kind);
     }
     draft.put(cluster.with("next_node", node + 1));

@@ -1,14 +1,18 @@
-//! `tenure share snapshot`.
+//! `tenure share snapshot`, `snapshots` and `delete-snapshot`.
 
 use std::time::Duration;
 
+use clap::Args;
 use rpc::proto::v1 as pb;
 use serde::Serialize;
 use tenure_catalog::quoted;
 
+use crate::commands::catalog::RecordOne;
+use crate::commands::consent::{Consent, confirmed};
 use crate::commands::remote::{Remote, cluster};
 use crate::exit::Failure;
 use crate::output::{self, Report, count, printable};
+use crate::status::tasks::time_of;
 
 /// The node limits each of its steps. This is longer than all of them together.
 const TAKEN_WITHIN: Duration = Duration::from_secs(3 * 3600);
@@ -55,4 +59,71 @@ pub(crate) async fn take(share: &str, remote: &Remote) -> Result<(), Failure> {
         cluster.repeating(|endpoint| patient.take_snapshot(endpoint, request.clone())).await?;
     let late = late.into_iter().map(|pb::LateClient { client, user, path, files }| Late { client, user, path, files }).collect();
     output::print(&Taken { name, share, node, late, warnings }, remote.output)
+}
+
+#[derive(Debug, Serialize)]
+struct Listed {
+    /// The newest is first.
+    snapshots: Vec<Snapshot>,
+}
+
+#[derive(Debug, Serialize)]
+struct Snapshot {
+    name: String,
+    unix_seconds: i64,
+    #[serde(skip)]
+    time: String,
+}
+
+impl Report for Listed {
+    fn for_people(&self) -> String {
+        if self.snapshots.is_empty() {
+            return "The share has no snapshot: tenure share snapshot takes one.".to_owned();
+        }
+        output::table(&["TAKEN (UTC)", "NAME"], self.snapshots.iter().map(|one| vec![one.time.clone(), one.name.clone()]))
+    }
+}
+
+pub(crate) async fn list(share: &str, remote: &Remote) -> Result<(), Failure> {
+    let (cluster, request) = (cluster(remote)?, pb::ListShareSnapshotsRequest { share: share.to_owned() });
+    let patient = cluster.clone().within(super::STORAGE_WITHIN);
+    let listed =
+        cluster.repeating(|endpoint| patient.list_share_snapshots(endpoint, request.clone())).await.map_err(Failure::unanswered)?;
+    let snapshots =
+        listed.snapshots.into_iter().map(|one| Snapshot { time: time_of(&one), unix_seconds: one.unix_seconds, name: one.name });
+    output::print(&Listed { snapshots: snapshots.collect() }, remote.output)
+}
+
+/// The arguments of `tenure share delete-snapshot`.
+#[derive(Debug, Args)]
+pub(crate) struct DeleteSnapshot {
+    #[command(flatten)]
+    share: RecordOne,
+    /// The snapshot's name, as tenure share snapshots shows it
+    #[arg(value_name = "SNAPSHOT")]
+    snapshot: String,
+    #[command(flatten)]
+    consent: Consent,
+}
+
+#[derive(Debug, Serialize)]
+struct Deleted {
+    name: String,
+    share: String,
+}
+
+impl Report for Deleted {
+    fn for_people(&self) -> String {
+        format!("The snapshot {} of share {} is deleted.", quoted(&self.name), quoted(&self.share))
+    }
+}
+
+pub(crate) async fn delete(asked: &DeleteSnapshot) -> Result<(), Failure> {
+    let (share, name, remote) = (asked.share.name.clone(), asked.snapshot.clone(), &asked.share.remote);
+    confirmed(&asked.consent, &format!("This deletes the snapshot {} of share {} for good.", quoted(&name), quoted(&share)))?;
+    let (cluster, request) =
+        (cluster(remote)?, pb::DeleteShareSnapshotRequest { share, name, reason: asked.consent.reason.clone() });
+    let patient = cluster.clone().within(TAKEN_WITHIN);
+    cluster.repeating(|endpoint| patient.delete_share_snapshot(endpoint, request.clone())).await?;
+    output::print(&Deleted { name: request.name, share: request.share }, remote.output)
 }

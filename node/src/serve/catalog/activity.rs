@@ -89,7 +89,7 @@ impl CatalogNode {
     }
 
     /// Carries out `DescribeFileServer`.
-    pub(super) fn describe(&self) -> pb::DescribeFileServerResponse {
+    pub(in crate::serve) fn describe(&self) -> pb::DescribeFileServerResponse {
         let (connections, ignored) = (self.clients().map(super::Clients::connections).unwrap_or_default(), self.ignored());
         let (sessions, activity) = (self.clients().map_or(0, super::Clients::count) as u64, self.activity.lock());
         let shares = self.front.iter().flat_map(|front| front.shares.iter()).map(|slot| {
@@ -150,7 +150,7 @@ impl CatalogNode {
     }
 
     /// Carries out `CloseOpen`, and returns the open's file. The table closes an open that waits for its client, and a node closes that of a session.
-    pub(super) async fn close(&self, open: OpenId) -> Result<String, Status> {
+    pub(in crate::serve) async fn close(&self, open: OpenId) -> Result<String, Status> {
         let kept = async || {
             let name = move |state: &lease::State| Some(state.name_of(state.file_of_kept(open)?)?.to_string());
             self.coordinator.read(Consistency::Linearizable, name).await.map_err(|why| rpc::status::unavailable(&why))

@@ -236,9 +236,8 @@ impl CatalogNode {
     /// the domain of a name does not answer.
     async fn look_up_names(&self, names: BTreeSet<String>) -> Result<BTreeMap<String, Sid>, Status> {
         let nobody = (smb::auth::ServerNames::new(""), smb::auth::Users::default());
-        let accounts = self.front.as_ref().map_or(smb::Accounts { names: &nobody.0, users: &nobody.1, domain: None }, |front| {
-            smb::Accounts { names: &front.names, users: &front.users, domain: front.domain.as_ref() }
-        });
+        let accounts =
+            self.front.as_ref().map_or(smb::Accounts { names: &nobody.0, users: &nobody.1, domain: None }, super::Front::accounts);
         let (names, mut found) = (Vec::from_iter(names), BTreeMap::new());
         // The domain is asked for `other.example\staff` as `staff@other.example`. Any user may have
         // that logon name, so the account's own name has to match too.
@@ -262,7 +261,7 @@ impl CatalogNode {
     }
 
     /// Fails if the nodes talk plain text beyond the loopback interface.
-    pub(super) async fn require_privacy(&self) -> Result<(), Status> {
+    pub(in crate::serve) async fn require_privacy(&self) -> Result<(), Status> {
         let own = [Some(self.config.listen), self.config.admin].into_iter().flatten().map(|address| address.to_string());
         let mut addresses = own.chain(self.members().await?.into_iter().map(|member| member.member.address));
         match addresses.find(|address| self.options.tls.is_none() && !rpc::tls::is_loopback(address)) {

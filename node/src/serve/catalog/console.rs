@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
-use lease::OpenId;
+use lease::{OpenId, View};
 use raft::{Consistency, MemberStatus};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::console_service_server::ConsoleService;
@@ -77,10 +77,13 @@ impl CatalogNode {
         }
     }
 
-    async fn all_opens(&self, wanted: pb::ListOwnOpensRequest) -> Result<Vec<ClusterOpen>, String> {
-        let live = self.ask_all(|member| self.opens_of(member, &wanted)).await?;
-        let table = self.coordinator.look(Consistency::Linearizable, |view| (view.kept_opens(), view.lock_counts())).await;
-        let (kept, locks) = table.map_err(|why| why.to_string())?;
+    /// The opens that wait for their client to reconnect.
+    pub(in crate::serve) async fn kept_files(&self) -> Result<Vec<pb::OpenFile>, Status> {
+        let kept = self
+            .coordinator
+            .look(Consistency::Linearizable, View::kept_opens)
+            .await
+            .map_err(|why| rpc::status::unavailable(&why))?;
         // The table knows a user of the domain by the SID.
         let users: Vec<String> = kept.iter().map(|open| open.user.as_deref().unwrap_or_default().to_owned()).collect();
         let names = match &self.options.names {
@@ -92,12 +95,19 @@ impl CatalogNode {
             let (user, path) = (if name.is_empty() { user } else { name }, format!("{}\\{}", share.name, open.name));
             Some(pb::OpenFile { id: open.id.get(), user, path, access: open.access })
         });
+        Ok(kept.collect())
+    }
+
+    async fn all_opens(&self, wanted: pb::ListOwnOpensRequest) -> Result<Vec<ClusterOpen>, String> {
+        let live = self.ask_all(|member| self.opens_of(member, &wanted)).await?;
+        let kept = self.kept_files().await.map_err(|status| sentence(&status))?.into_iter();
+        let locks = self.coordinator.look(Consistency::Stale, View::lock_counts).await.map_err(|why| why.to_string())?;
         let by_id: BTreeMap<u64, pb::OpenFile> =
             kept.filter(|open| smb::is_wanted(&wanted, open)).chain(live).map(|open| (open.id, open)).collect();
         Ok(by_id.into_iter().map(|(id, open)| (open, locks.get(&OpenId::new(id)).copied().unwrap_or_default())).collect())
     }
 
-    async fn sessions_of(&self, member: MemberStatus) -> Result<Vec<ClusterSession>, AdminError> {
+    pub(in crate::serve) async fn sessions_of(&self, member: MemberStatus) -> Result<Vec<ClusterSession>, AdminError> {
         let sessions = if member.node == self.config.node {
             self.clients().map(|clients| clients.smb.sessions(0, usize::MAX)).unwrap_or_default()
         } else {
@@ -113,7 +123,7 @@ impl CatalogNode {
         }
     }
 
-    async fn end_sessions(&self, sessions: &[ClusterSession]) -> Result<(), Status> {
+    pub(in crate::serve) async fn end_sessions(&self, sessions: &[ClusterSession]) -> Result<(), Status> {
         let others = self.others.clone().within(ANSWER_WITHIN);
         let end = async |member: MemberStatus| {
             let own: Vec<u64> =

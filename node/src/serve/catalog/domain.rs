@@ -112,7 +112,7 @@ impl CatalogNode {
         tokio::spawn(Arc::clone(self).keep_copies());
     }
 
-    fn leads(&self) -> bool {
+    pub(in crate::serve) fn leads(&self) -> bool {
         self.coordinator.leader().borrow().as_ref().is_some_and(|(leader, _)| *leader == self.config.node)
     }
 

@@ -56,6 +56,8 @@ impl CatalogNode {
             | Kind::DirectoryIds
             | Kind::Computer
             | Kind::Authority
+            | Kind::Web
+            | Kind::WebLogon
             | Kind::Token => false,
         }
     }

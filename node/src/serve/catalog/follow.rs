@@ -111,7 +111,7 @@ impl CatalogNode {
         Ok(pb::AwaitCatalogResponse { problems: join_all(problem).await.into_iter().flatten().collect() })
     }
 
-    async fn follow_applied(&self) {
+    pub(in crate::serve) async fn follow_applied(&self) {
         let mut followed = self.followed.lock().await;
         let catalog = self.applied();
         let Some(front) = self.front.as_ref().filter(|_| catalog.version() > 0) else { return };

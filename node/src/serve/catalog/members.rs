@@ -73,7 +73,7 @@ impl CatalogNode {
     /// True while the table counts the member's SMB server as alive. By default that server has the member's number.
     ///
     /// If the table knows no such server, `smb.server` may name another. With `any_other`, each server that has no member's number counts then.
-    async fn may_serve(&self, node: NodeId, members: Arc<[NodeId]>, any_other: bool) -> bool {
+    pub(in crate::serve) async fn may_serve(&self, node: NodeId, members: Arc<[NodeId]>, any_other: bool) -> bool {
         let coordinator = self.coordinator.clone();
         let is_alive = move |state: &lease::State| {
             let is_of = |server: &ServerInfo, node: NodeId| server.id.get() == node.get();

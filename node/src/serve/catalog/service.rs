@@ -13,14 +13,16 @@ use rpc::proto::v1::change_catalog_request::Change;
 use rpc::proto::v1::console_service_server::ConsoleServiceServer;
 use rpc::proto::v1::domain_service_server::DomainServiceServer;
 use rpc::proto::v1::file_server_service_server::{FileServerService, FileServerServiceServer};
+use rpc::proto::v1::management_service_server::ManagementServiceServer;
 use rpc::proto::v1::member_service_server::{MemberService, MemberServiceServer};
 use rpc::proto::v1::netlogon_service_server::NetlogonServiceServer;
+use rpc::proto::v1::node_task_service_server::NodeTaskServiceServer;
 use rpc::proto::v1::rate_service_server::RateServiceServer;
 use rpc::proto::v1::repeat_service_server::RepeatServiceServer;
 use rpc::proto::v1::traffic_service_server::TrafficServiceServer;
 use rpc::proto::v1::trust_service_server::TrustServiceServer;
 use rpc::tls::Role;
-use tenure_catalog::{Draft, Kind, Record, document, key, quoted};
+use tenure_catalog::{Draft, Kind, Record, Type, document, key, quoted, truth};
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
@@ -44,6 +46,8 @@ impl CatalogNode {
             .add_service(DomainServiceServer::new(service.clone()))
             .add_service(NetlogonServiceServer::new(service.clone()))
             .add_service(ConsoleServiceServer::new(service.clone()))
+            .add_service(ManagementServiceServer::new(service.clone()))
+            .add_service(NodeTaskServiceServer::new(service.clone()))
             .add_service(RateServiceServer::new(service.clone()))
             .add_service(BudgetServiceServer::new(service.clone()))
             .add_service(TrustServiceServer::new(service.clone()))
@@ -102,16 +106,17 @@ impl CatalogNode {
     }
 }
 
-/// A change in words, with its keys and without their values.
+/// A change in words, with its keys. Only flags have their values, since others may be secret.
 fn described(change: Option<&Change>) -> String {
     let of = |verb: &str, record: &pb::CatalogRecord| {
         let kind = Kind::named(&record.kind).ok();
-        let keys: Vec<&str> = record
-            .settings
-            .iter()
-            .filter_map(|setting| Some(kind?.key(setting.key.trim_end_matches(['+', '-'])).ok()?.0))
-            .take(32)
-            .collect();
+        let key_of = |setting: &pb::CatalogSetting| {
+            let (key, of_type) = kind?.key(setting.key.trim_end_matches(['+', '-'])).ok()?;
+            // Without a flag's value, the log could not tell a disabled user from an enabled one.
+            let value = setting.values.first().filter(|_| matches!(of_type, Type::Flag(_))).and_then(|value| truth(value).ok());
+            Some(value.map_or_else(|| key.to_owned(), |value| format!("{key}={value}")))
+        };
+        let keys: Vec<String> = record.settings.iter().filter_map(key_of).take(32).collect();
         let name = if record.name.is_empty() { String::new() } else { format!(" {}", quoted(&record.name)) };
         format!(
             "{verb} {}{name}{}",

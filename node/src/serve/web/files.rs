@@ -78,12 +78,24 @@ fn clients(page: &mut String, overview: &Overview) {
         page.push_str("<p>No client is connected.</p>\n");
         return;
     }
-    let traffic = ["user~", "address", "node", "shares~", "opens#", "requests#", "read#", "written#", "latency#", "waits for~"];
-    table(page, &traffic, overview.sessions.traffic_rows());
+    let traffic = ["user~", "address", "node", "shares~", "opens#", "requests#", "read#", "written#", "latency#", "waits for"];
+    let rows = overview.sessions.traffic_rows().map(|row| {
+        let mut row: Vec<String> = row.iter().map(|cell| escaped(cell)).collect();
+        // The last cell lists figures, and a line may end only between two of them.
+        if let Some(waits) = row.last_mut() {
+            *waits = waits
+                .split_inclusive(',')
+                .map(|wait| format!("<span class=\"figure\">{}</span>", wait.trim()))
+                .collect::<Vec<_>>()
+                .join(" ");
+        }
+        row
+    });
+    table_of_html(page, &traffic, rows);
     page.push_str("<h2>Sessions</h2>\n");
     table(
         page,
-        &["user~", "address~", "node", "shares~", "dialect", "signing", "cipher", "opens#", "for#"],
+        &["user~", "address", "node", "shares~", "dialect", "signing#", "cipher#", "opens#", "for#"],
         overview.sessions.rows(),
     );
     more(page, overview.session_count, "session");

@@ -13,11 +13,12 @@ use crate::output::html::escaped;
 use crate::output::{clock, count, roughly};
 use crate::serve::chronicle::{SAMPLE_EVERY, Sample};
 use crate::status::ClusterReport;
-
-pub(super) const STYLE: &str = include_str!("status.css");
+use crate::status::health::Verdict;
 
 /// Rows of a table; who wants more asks the command line.
 pub(super) const ROWS_MAX: usize = 50;
+/// A table with more columns needs a wide screen.
+const FEW_COLUMNS: usize = 7;
 /// Events that are shown.
 const EVENTS_MAX: usize = 20;
 
@@ -47,10 +48,10 @@ pub(super) async fn page(web: &Web, file: Option<&str>) -> String {
     let (surveyed, overview, shown, found) =
         tokio::join!(web.survey(), web.overview(), web.coordinator.read(Consistency::Stale, Shown::of), find);
     let (mood, summary) = match &surveyed {
-        Ok(report) => (mood(report), report.summary.as_str()),
-        Err(why) => ("bad", why.as_str()),
+        Ok(report) => (mood(report), report.headline()),
+        Err(why) => ("bad", why.clone()),
     };
-    let (name, summary, node) = (escaped(web.catalog.cluster_name()), escaped(summary), web.coordinator.node());
+    let (name, summary, node) = (escaped(web.catalog.cluster_name()), escaped(&summary), web.coordinator.node());
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
          <title>{name}: {summary}</title>\n<link rel=\"stylesheet\" href=\"page.css\">\n<script src=\"live.js\" defer></script>\n\
@@ -58,15 +59,8 @@ pub(super) async fn page(web: &Web, file: Option<&str>) -> String {
          <p id=\"silent\" class=\"bad\" role=\"status\" hidden>{node} does not answer: what you see is old.</p>\n\
          <div id=\"cluster\" data-live>\n<h1>{name}</h1>\n<p id=\"summary\" class=\"{mood}\">{summary}</p>\n"
     );
-    for fence in surveyed.iter().flat_map(|report| &report.fences) {
-        writeln!(page, "<p class=\"bad\">{}</p>", escaped(&fence.to_string())).expect("writing to a string");
-    }
-    let (bad, warnings): (Vec<_>, Vec<_>) =
-        surveyed.iter().flat_map(ClusterReport::share_problems).partition(|problem| problem.starts_with("BAD"));
-    for (class, problems) in [("bad", bad), ("warning", warnings)] {
-        for problem in problems.iter().take(ROWS_MAX) {
-            writeln!(page, "<p class=\"{class}\">{}</p>", escaped(problem)).expect("writing to a string");
-        }
+    if let Ok(report) = &surveyed {
+        notices(&mut page, report);
     }
     if let Some(overview) = &overview {
         super::files::file_server(&mut page, overview);
@@ -85,13 +79,21 @@ pub(super) async fn page(web: &Web, file: Option<&str>) -> String {
         servers(&mut page, shown, surveyed.as_ref().ok());
     }
     events(&mut page, &web.options.events.watch().0);
-    write!(page, "<p class=\"small\">As {node} sees it. It can only be looked at here; <code>tenure</code> changes things.</p>\n</div>\n</body>\n</html>\n")
+    write!(page, "<p class=\"small\">As {node} sees it. This page changes nothing; <code>tenure web enable</code> turns on the pages that do.</p>\n</div>\n</body>\n</html>\n")
         .expect("writing to a string");
     page
 }
 
+/// Adds a paragraph for each problem.
+pub(in crate::serve) fn notices(page: &mut String, report: &ClusterReport) {
+    for (verdict, sentence) in report.health.notices().into_iter().take(ROWS_MAX) {
+        let (class, label) = if verdict == Verdict::Bad { ("bad", "BAD") } else { ("warning", "Warning") };
+        writeln!(page, "<p class=\"{class}\">{label}: {}</p>", escaped(sentence)).expect("writing to a string");
+    }
+}
+
 /// In which colour a cluster is shown: it works well, or until the next node fails, or something does not work now.
-fn mood(report: &ClusterReport) -> &'static str {
+pub(in crate::serve) fn mood(report: &ClusterReport) -> &'static str {
     match report.survives_failures {
         _ if !report.is_healthy() => "bad",
         Some(0) => "warning",
@@ -106,7 +108,7 @@ pub(super) fn table(page: &mut String, columns: &[&str], rows: impl IntoIterator
 }
 
 /// A [`table`] whose cells are HTML already.
-pub(super) fn table_of_html(page: &mut String, columns: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
+pub(in crate::serve) fn table_of_html(page: &mut String, columns: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
     let class = |column: &str| match column.chars().last() {
         Some('#') => " class=\"number\"",
         Some('@') => " class=\"time\"",
@@ -114,7 +116,7 @@ pub(super) fn table_of_html(page: &mut String, columns: &[&str], rows: impl Into
         Some(_) | None => "",
     };
     let name = |column: &str| column.trim_end_matches(['#', '@', '~']).to_owned();
-    page.push_str("<table>\n<tr>");
+    page.push_str(if columns.len() > FEW_COLUMNS { "<table class=\"many\">\n<tr>" } else { "<table>\n<tr>" });
     for column in columns {
         write!(page, "<th{} scope=\"col\">{}</th>", class(column), name(column)).expect("writing to a string");
     }
@@ -153,16 +155,13 @@ fn addresses(page: &mut String, report: &ClusterReport) {
     let pool = report.pool();
     if !pool.addresses.is_empty() {
         page.push_str("<h2>Addresses</h2>\n");
-        table(page, &["address~", "node", "interface", "connections#", "standby"], pool.rows());
-    }
-    for (node, problem) in pool.problems() {
-        writeln!(page, "<p class=\"warning\">{node} {}</p>", escaped(&problem)).expect("writing to a string");
+        table(page, &["address", "node", "interface", "connections#", "standby"], pool.rows());
     }
 }
 
 fn figures(page: &mut String, report: &ClusterReport) {
     let held = &report.table;
-    page.push_str("<h2>Held</h2>\n<dl>\n");
+    page.push_str("<h2>Lease table</h2>\n<dl>\n");
     for (name, value) in [
         ("Leases", held.leases),
         ("Breaks in flight", held.breaks_in_flight),

@@ -11,7 +11,7 @@ use rpc::proto::v1 as pb;
 use serde::Deserialize;
 
 use super::Web;
-use crate::status::nodes;
+use crate::status::{health, nodes};
 
 /// How long a probe waits for the other nodes. Its own limit is often a second.
 const OTHERS_WITHIN: Duration = Duration::from_millis(400);
@@ -53,8 +53,17 @@ pub(super) async fn ready_with_shares(State(web): State<Arc<Web>>, Query(asked):
     if has_enough { ready(State(web)).await } else { (StatusCode::SERVICE_UNAVAILABLE, "a share is not served\n".to_owned()) }
 }
 
+/// Answers 200 if the whole cluster is healthy, or else 503. The text is the first line of `status`.
+pub(super) async fn healthy(State(web): State<Arc<Web>>) -> (StatusCode, String) {
+    match web.survey().await {
+        Ok(report) if report.is_healthy() => (StatusCode::OK, report.headline() + "\n"),
+        Ok(report) => (StatusCode::SERVICE_UNAVAILABLE, report.headline() + "\n"),
+        Err(why) => (StatusCode::SERVICE_UNAVAILABLE, why + "\n"),
+    }
+}
+
 fn working(shares: &[pb::ShareStatus]) -> usize {
-    shares.iter().filter(|share| share.served && !share.hangs).count()
+    shares.iter().filter(|share| health::works(share)).count()
 }
 
 /// The most shares that another node serves which takes clients.

@@ -35,8 +35,10 @@ const GAUGES: [(&str, &str, Value); 6] = [
         share.schedule_fails.into()
     }),
     ("share_working", "1 if this node serves the share and its file system answers", |share| share.working.into()),
-    ("share_size_bytes", "Size of the share's file system; 0 if it is unknown", |share| share.space.size_bytes),
-    ("share_free_bytes", "Free space of the share's file system", |share| share.space.free_bytes),
+    ("share_size_bytes", "The share's quota, or else the size of its file system; 0 if it is unknown", |share| {
+        share.space.size_bytes
+    }),
+    ("share_free_bytes", "Space that clients can still use in the share", |share| share.space.free_bytes),
     ("share_connections", "Tree connects of clients to the share on this node", |share| share.connections),
 ];
 const COUNTERS: [(&str, &str, Value); 3] = [

@@ -15,9 +15,11 @@ use crate::proto::v1::console_service_client::ConsoleServiceClient;
 use crate::proto::v1::domain_service_client::DomainServiceClient;
 use crate::proto::v1::fence_service_client::FenceServiceClient;
 use crate::proto::v1::file_server_service_client::FileServerServiceClient;
+use crate::proto::v1::management_service_client::ManagementServiceClient;
 use crate::proto::v1::member_service_client::MemberServiceClient;
 use crate::proto::v1::membership_service_client::MembershipServiceClient;
 use crate::proto::v1::netlogon_service_client::NetlogonServiceClient;
+use crate::proto::v1::node_task_service_client::NodeTaskServiceClient;
 use crate::proto::v1::rate_service_client::RateServiceClient;
 use crate::proto::v1::repeat_service_client::RepeatServiceClient;
 use crate::proto::v1::storage_service_client::StorageServiceClient;
@@ -58,6 +60,31 @@ impl Admin {
         close_open(CloseOpenRequest) -> CloseOpenResponse;
         /// Takes a snapshot of a share.
         take_snapshot(TakeSnapshotRequest) -> TakeSnapshotResponse;
+    }
+
+    calls! { ManagementServiceClient:
+        /// The space and the connections of one node's shares.
+        summarize_shares(SummarizeSharesRequest) -> SummarizeSharesResponse;
+        /// One page of the use of a share, or of its homes.
+        list_share_usage(ListShareUsageRequest) -> ListShareUsageResponse;
+        /// The snapshots of a share.
+        list_share_snapshots(ListShareSnapshotsRequest) -> ListShareSnapshotsResponse;
+        /// Deletes a snapshot of a share.
+        delete_share_snapshot(DeleteShareSnapshotRequest) -> DeleteShareSnapshotResponse;
+        /// One page of the open files of all nodes.
+        list_open_files(ListOpenFilesRequest) -> ListOpenFilesResponse;
+        /// Ends a user's sessions on all nodes.
+        end_user_sessions(EndUserSessionsRequest) -> EndUserSessionsResponse;
+        /// Turns administration in the browser on or off.
+        set_web_admin(SetWebAdminRequest) -> SetWebAdminResponse;
+        /// Says whether one node serves administration in the browser.
+        describe_web_admin(DescribeWebAdminRequest) -> DescribeWebAdminResponse;
+    }
+
+    calls! { NodeTaskServiceClient:
+        /// Has one node do its part of a task. Only nodes may make this call.
+        #[doc(hidden)]
+        run_task(RunTaskRequest) -> RunTaskResponse;
     }
 
     calls! { TrafficServiceClient:

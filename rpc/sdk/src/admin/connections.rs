@@ -1,6 +1,8 @@
 //! The connections of an [`Admin`]: a new one for each call, or one for each node.
 
 use std::collections::BTreeMap;
+use std::error::Error as _;
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -60,6 +62,16 @@ fn is_usable(connecting: &Shared<Connecting>) -> bool {
     connecting.peek().is_none_or(|ended| ended.as_ref().is_ok_and(|connection| !connection.is_retired.load(Ordering::Relaxed)))
 }
 
+/// Says why a connection has failed, in an operator's words where the cause is a usual one.
+fn why_unreachable(error: tonic::transport::Error) -> String {
+    let mut causes = std::iter::successors(error.source(), |cause| (*cause).source());
+    match causes.find_map(|cause| cause.downcast_ref::<io::Error>()).map(io::Error::kind) {
+        Some(io::ErrorKind::ConnectionRefused) => "no node runs there (connection refused)".to_owned(),
+        Some(io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable) => "the machine is unreachable".to_owned(),
+        Some(_) | None => reason(&Status::from_error(error.into())),
+    }
+}
+
 impl Admin {
     /// Makes this client and its clones share one connection to each node, so that a burst of calls
     /// costs one TLS handshake. Use it for calls that may be repeated: a kept connection can have
@@ -90,11 +102,10 @@ impl Admin {
     fn connect(&self, address: &str) -> Connecting {
         let (endpoint, dialer, is_kept) = (endpoint(address), self.dialer.clone(), self.kept.is_some());
         async move {
-            let broken = |error: tonic::transport::Error| reason(&Status::from_error(error.into()));
-            let endpoint = endpoint.map_err(broken)?.connect_timeout(CONNECT_WITHIN);
+            let endpoint = endpoint.map_err(why_unreachable)?.connect_timeout(CONNECT_WITHIN);
             let endpoint = if is_kept { endpoint.keep_alive_timeout(PING_WITHIN) } else { endpoint };
             let connected = timeout(CONNECT_WITHIN, dialer::connect(&endpoint, dialer.as_ref())).await;
-            Ok(Connection { channel: connected.map_err(|_| TOO_SLOW)?.map_err(broken)?, is_retired: Arc::default() })
+            Ok(Connection { channel: connected.map_err(|_| TOO_SLOW)?.map_err(why_unreachable)?, is_retired: Arc::default() })
         }
         .boxed()
     }

@@ -70,6 +70,15 @@ const TABLE: &str = "
     tenure.v1.IntentService/*                              node server
     tenure.v1.ActionService/*                              node server
     tenure.v1.LeaseService/*                               node server
+    tenure.v1.ManagementService/DeleteShareSnapshot        admin
+    tenure.v1.ManagementService/DescribeWebAdmin           node admin viewer
+    tenure.v1.ManagementService/EndUserSessions            admin
+    tenure.v1.ManagementService/ListOpenFiles              node admin viewer
+    tenure.v1.ManagementService/ListShareSnapshots         node admin viewer
+    tenure.v1.ManagementService/ListShareUsage             node admin viewer
+    tenure.v1.ManagementService/SetWebAdmin                admin
+    tenure.v1.ManagementService/SummarizeShares            node admin viewer
+    tenure.v1.NodeTaskService/RunTask                      node
     tenure.v1.MemberService/*                              node
     tenure.v1.MembershipService/SetMemberAddress           admin
     tenure.v1.NetlogonService/AskLeader                    node
@@ -159,6 +168,7 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             | "tenure.v1.FenceService"
             | "tenure.v1.MembershipService"
             | "tenure.v1.TrafficService"
+            | "tenure.v1.ManagementService"
             | "tenure.v1.FileServerService" => {
                 assert!(operators && members == looks, "{call}");
             }
@@ -173,6 +183,7 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             | "tenure.v1.StorageService"
             | "tenure.v1.ChangeService"
             | "tenure.v1.ConsoleService"
+            | "tenure.v1.NodeTaskService"
             | "tenure.v1.NetlogonService"
             | "tenure.peer.v1.PeerService" => {
                 assert!(members && !operators, "{call}");

@@ -26,14 +26,14 @@ impl<'a> AuditedCommand<'a> {
     /// It was carried out.
     pub fn done(&self, what: &str, index: Option<u64>) {
         let caller = access::caller();
-        tracing::info!(target: "audit", what, from = caller.place(), who = caller.names(), reason = self.reason, index, "an operator's command");
+        tracing::info!(target: "audit", what, from = caller.place(), who = access::caller_name(), reason = self.reason, index, "an operator's command");
         self.events.tell(EventKind::Operator, self.sentence(what, ""));
     }
 
     /// It may still be carried out, or was refused.
     pub fn failed(&self, what: &str, why: &Status) {
         let (caller, why) = (access::caller(), why.message());
-        tracing::warn!(target: "audit", what, from = caller.place(), who = caller.names(), reason = self.reason, why, "an operator's command that failed");
+        tracing::warn!(target: "audit", what, from = caller.place(), who = access::caller_name(), reason = self.reason, why, "an operator's command that failed");
         self.events.tell(EventKind::Operator, self.sentence(what, &format!(" failed: {why}")));
     }
 

@@ -116,7 +116,7 @@ impl Acceptor {
             self.problem = Some(if UNCHECKED.contains(&status) && !problem.is_empty() {
                 problem
             } else {
-                format!("{} {problem}", cause(NtStatus(status))).trim_end().to_owned()
+                format!("{} {problem}", refusal_cause(NtStatus(status))).trim_end().to_owned()
             });
             return Err(AuthError::LogonFailure);
         };
@@ -128,7 +128,7 @@ impl Acceptor {
     }
 }
 
-fn cause(status: NtStatus) -> String {
+pub(in crate::auth) fn refusal_cause(status: NtStatus) -> String {
     let others = [(WRONG_PASSWORD.0, "wrong password"), (NtStatus::NO_SUCH_USER.0, "unknown user")];
     let known = CAUSES.into_iter().chain(others).find(|(known, _)| *known == status.0);
     format!("the domain controller refuses: {}", known.map_or_else(|| status.to_string(), |(_, cause)| cause.to_owned()))

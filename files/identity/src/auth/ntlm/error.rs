@@ -10,7 +10,7 @@ pub(crate) enum NtlmError {
     Version1,
     #[error("the client names a user, but sends no proof of a password")]
     NoResponse,
-    #[error("unknown user: the name is not in the file of users")]
+    #[error("unknown user: no enabled user with a password has this name")]
     UnknownUser,
     #[error("wrong password")]
     WrongPassword,

@@ -117,11 +117,11 @@ fn rc4_apply(key: &[u8; 16], data: &mut [u8]) {
     Rc4::new_from_slice(key).expect("RC4 takes keys of 16 bytes").apply_keystream(data);
 }
 
-pub(super) fn hmac_md5(key: &[u8; 16], parts: &[&[u8]]) -> [u8; 16] {
+pub(crate) fn hmac_md5(key: &[u8; 16], parts: &[&[u8]]) -> [u8; 16] {
     hmac_md5_state(key, parts).finalize().into_bytes().into()
 }
 
-fn hmac_md5_state(key: &[u8; 16], parts: &[&[u8]]) -> Hmac<Md5> {
+pub(crate) fn hmac_md5_state(key: &[u8; 16], parts: &[&[u8]]) -> Hmac<Md5> {
     let mut mac = <Hmac<Md5> as KeyInit>::new_from_slice(key).expect("HMAC takes keys of any length");
     for part in parts {
         mac.update(part);

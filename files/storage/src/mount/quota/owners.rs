@@ -36,11 +36,19 @@ impl Handle {
     /// [`Error::AccessDenied`] if the file system has such quotas, and the node cannot read them.
     #[doc(hidden)]
     pub fn owner_quotas(&self, uid: u32, gid: u32) -> Result<Vec<Quota>> {
+        self.quotas_of([Owner::User(uid), Owner::Group(gid)])
+    }
+
+    pub(super) fn user_quota(&self, uid: u32) -> Result<Option<Quota>> {
+        Ok(self.quotas_of([Owner::User(uid)])?.pop())
+    }
+
+    fn quotas_of(&self, owners: impl IntoIterator<Item = Owner>) -> Result<Vec<Quota>> {
         if !crate::mount::has_disk_quotas(&self.file)? {
             return Ok(Vec::new());
         }
         let Some(mount) = mounts_of(&self.file)?.pop() else { return Ok(Vec::new()) };
-        let all = [usage(&mount, Owner::User(uid))?, usage(&mount, Owner::Group(gid))?];
+        let all = owners.into_iter().map(|owner| usage(&mount, owner)).collect::<Result<Vec<_>>>()?;
         Ok(all.into_iter().flatten().filter_map(quota).collect())
     }
 }

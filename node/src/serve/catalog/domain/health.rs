@@ -159,17 +159,22 @@ impl CatalogNode {
 
     /// Carries out `DescribeDomain`.
     pub(super) async fn describe_domain(&self) -> pb::DescribeDomainResponse {
+        let health = &self.member.health;
+        let mut checks = health.last.subscribe();
+        if self.credentials(&self.applied()).is_some() && health.is_older_than(FRESH_FOR) {
+            health.asked.notify_one();
+            timeout(AWAITED_FOR, checks.changed()).await.ok();
+        }
+        self.domain_as_last_checked()
+    }
+
+    pub(in crate::serve) fn domain_as_last_checked(&self) -> pb::DescribeDomainResponse {
         let name = self.front.as_ref().map(|front| front.names.netbios()).filter(|name| *name != UNNAMED);
         let default_name = name.unwrap_or_else(|| self.config.cluster.split('.').next().unwrap_or_default()).to_uppercase();
         let (catalog, health) = (self.applied(), &self.member.health);
         let Some((_, wanted)) = self.credentials(&catalog) else {
             return pb::DescribeDomainResponse { default_name, ..Default::default() };
         };
-        let mut checks = health.last.subscribe();
-        if health.is_older_than(FRESH_FOR) {
-            health.asked.notify_one();
-            timeout(AWAITED_FOR, checks.changed()).await.ok();
-        }
         let Found { state, controller, problem } = health.found();
         let (account, password_changed) = account(&catalog).map(|own| (format!("{}$", own.name), own.changed)).unwrap_or_default();
         pb::DescribeDomainResponse {

@@ -1,27 +1,23 @@
-//! The checks of `tenure doctor` that concern fences.
+//! The checks of one node's fences, and of its changes that have landed late.
 
 use std::collections::BTreeMap;
 
 use rpc::proto::v1 as pb;
 
-use super::{Finding, Verdict, finding};
-use crate::output::printable;
+use super::{Finding, Verdict};
+use crate::output::{printable, some_of};
 
-/// Shares that a line names.
-const NAMED_MAX: usize = 5;
-
-/// The findings of `doctor` for one node: the fence of each share, and the changes that have landed late.
-pub(crate) fn of_node(described: &pb::DescribeFencingResponse) -> Vec<Finding> {
-    let mut alike: BTreeMap<(bool, &str, &str), Vec<&str>> = BTreeMap::new();
+pub(super) fn of_node(described: &pb::DescribeFencingResponse) -> Vec<Finding> {
+    let mut alike: BTreeMap<(bool, &str, &str), Vec<String>> = BTreeMap::new();
     for share in &described.shares {
-        alike.entry((share.protected, &share.how, &share.warning)).or_default().push(&share.name);
+        alike.entry((share.protected, &share.how, &share.warning)).or_default().push(format!("'{}'", share.name));
     }
     let mut findings = Vec::new();
-    let mut say = |verdict, check, found| findings.push(finding(verdict, described.node, check, found));
+    let mut say = |verdict, check, found: String| {
+        findings.push(Finding::of_node(verdict, described.node, check, found.clone()).noticed_as(found))
+    };
     for ((protected, how, warning), names) in alike {
-        let more =
-            names.len().checked_sub(NAMED_MAX).filter(|more| *more > 0).map(|more| format!(" and {more} more")).unwrap_or_default();
-        let names = format!("'{}'{more}", names[..names.len().min(NAMED_MAX)].join("', '"));
+        let names = some_of(names);
         match (protected, warning) {
             (true, "") => say(Verdict::Ok, "fence", format!("a fence protects {names}: {how}")),
             (true, _) => say(Verdict::Warning, "fence", format!("a fence protects {names}, but {warning}")),

@@ -1,0 +1,104 @@
+//! Measures how much of its quota a share or a home has used, for administrators.
+
+use std::time::{Duration, Instant};
+
+use futures::future::BoxFuture;
+use rpc::proto::v1 as pb;
+use storage::{Handle, Kind, Name, Quota, SmbPath};
+
+use super::{Concern, Cost, Share, possible_tops, top};
+use crate::rules::{ShareSpec, is_variable};
+
+/// A page ends after so many homes, or after this time on slow storage.
+const HOMES_PER_PAGE: usize = 500;
+const PAGE_WITHIN: Duration = Duration::from_secs(5);
+
+/// One quota with the least size and the least free space of all that bind a folder.
+fn tightest(quotas: impl IntoIterator<Item = Quota>) -> Option<Quota> {
+    let tighter = |one: Quota, other: Quota| Quota {
+        size_bytes: one.size_bytes.min(other.size_bytes),
+        free_bytes: one.free_bytes.min(other.free_bytes),
+    };
+    quotas.into_iter().reduce(tighter)
+}
+
+/// Measures a top folder. The call blocks.
+fn measure(folder: &Handle, config: &ShareSpec) -> storage::Result<pb::FolderUsage> {
+    let (mut quotas, volume) = (folder.quotas()?, folder.volume());
+    if config.is_personal() && volume.is_unix() && !volume.mount().is_remote() {
+        quotas.extend(folder.quota_of_owner()?);
+    }
+    let counted = match folder.bytes_below()? {
+        None if config.time_machine => Some(folder.bundle_bytes()?),
+        counted => counted,
+    };
+    let smallest = quotas.iter().min_by_key(|quota| quota.size_bytes);
+    let used_bytes = counted.or(smallest.map(|quota| quota.size_bytes.saturating_sub(quota.free_bytes)));
+    // A home gets a new size as its quota only when its user connects.
+    let by_key =
+        config.size.zip(counted).map(|(size_bytes, used)| Quota { size_bytes, free_bytes: size_bytes.saturating_sub(used) });
+    let (quota, space) = (tightest(quotas.into_iter().chain(by_key)), folder.space()?);
+    let free_bytes = space.available_units.saturating_mul(space.unit_bytes).min(quota.map_or(u64::MAX, |quota| quota.free_bytes));
+    Ok(pb::FolderUsage { used_bytes, quota_bytes: quota.map(|quota| quota.size_bytes), free_bytes, ..Default::default() })
+}
+
+impl Share {
+    /// Notes the quota that binds all users of the share, for the share's health and metrics.
+    pub(crate) async fn review_fill(&self) {
+        let (config, volume) = (self.config(), self.volume.clone());
+        // Outside CephFS, statfs(2) of the volume's root already has that folder's quota.
+        if !volume.mount().is_of_ceph() && (config.top.is_empty() || volume.mount().is_remote()) {
+            return;
+        }
+        let Some(above_homes) = config.top.split(|name| is_variable(name)).next().and_then(|names| top(names, None)) else {
+            return;
+        };
+        let read = self.run(Cost::Long, move || volume.open_existing(&SmbPath::default().below(&above_homes))?.quotas()).await;
+        let failure = match read {
+            Ok(quotas) => {
+                *self.registration.quota.lock() = tightest(quotas);
+                None
+            }
+            // The first user's connect may make the folder.
+            Err(storage::Error::NotFound | storage::Error::PathNotFound) => None,
+            Err(error) => Some(format!("the node cannot read how much of its quota is used: {error}")),
+        };
+        self.warn(Concern::Fill, failure);
+    }
+
+    /// The use of the share's folder. For a share with `%U`, one page of the homes behind `after`.
+    #[doc(hidden)]
+    pub fn usage<'a>(&'a self, after: &'a str) -> BoxFuture<'a, storage::Result<pb::ListShareUsageResponse>> {
+        Box::pin(async move {
+            let (config, volume) = (self.config(), self.volume.clone());
+            let fixed = config.top.iter().take_while(|name| !is_variable(name)).count();
+            let home_of = |path: &SmbPath| path.names()[fixed..].iter().map(Name::as_str).collect::<Vec<_>>().join("/");
+            let tops = self.run(Cost::Long, move || possible_tops(&volume, &config.top)).await?;
+            let mut homes: Vec<(String, SmbPath)> = tops.into_iter().map(|path| (home_of(&path), path)).collect();
+            homes.retain(|(home, _)| after.is_empty() || home.as_str() > after);
+            homes.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+            let (mut folders, begun) = (Vec::new(), Instant::now());
+            for (home, path) in homes {
+                if folders.len() == HOMES_PER_PAGE || !folders.is_empty() && begun.elapsed() > PAGE_WITHIN {
+                    return Ok(pb::ListShareUsageResponse { folders, more: true });
+                }
+                folders.extend(self.usage_of(path).await.map(|usage| pb::FolderUsage { home, ..usage }));
+            }
+            Ok(pb::ListShareUsageResponse { folders, more: false })
+        })
+    }
+
+    /// None if the path leads to no folder.
+    async fn usage_of(&self, path: SmbPath) -> Option<pb::FolderUsage> {
+        let (config, volume) = (self.config(), self.volume.clone());
+        let look = move || {
+            let folder = volume.open_existing(&path)?;
+            (folder.kind() == Kind::Directory).then(|| measure(&folder, &config)).transpose()
+        };
+        match self.run(Cost::Long, look).await {
+            Ok(usage) => usage,
+            Err(storage::Error::NotFound | storage::Error::PathNotFound) => None,
+            Err(error) => Some(pb::FolderUsage { problem: error.to_string(), ..Default::default() }),
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! The gRPC services of `management.proto`. The commands and the pages in the browser both call them.
+
+mod clients;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft::MemberStatus;
+use raft::types::NodeId;
+use rpc::proto::v1 as pb;
+use rpc::proto::v1::admin_service_server::AdminService as _;
+use rpc::proto::v1::management_service_server::ManagementService;
+use rpc::proto::v1::node_task_service_server::NodeTaskService;
+use rpc::proto::v1::run_task_request::Task;
+use rpc::proto::v1::run_task_response::Done;
+use tenure_catalog::quoted;
+use tenure_sdk::AdminError;
+use tonic::{Code, Request, Response, Status};
+
+use super::catalog::CatalogNode;
+use super::catalog::service::{Answer, Service};
+use super::clients::Clients;
+use super::share_snapshots::SNAPSHOT_WITHIN;
+
+/// How long the storage may take for one page of a share's usage.
+const STORAGE_WITHIN: Duration = Duration::from_secs(60);
+/// How long another node may take for a task that reads from the storage, or for a drain.
+const TASK_WITHIN: Duration = Duration::from_secs(70);
+
+fn wrong_answer() -> Status {
+    Status::internal("a node has answered another task than it was given")
+}
+
+impl CatalogNode {
+    pub(super) fn summarize_shares(&self) -> pb::SummarizeSharesResponse {
+        let connections = self.clients().map(Clients::connections).unwrap_or_default();
+        let summary = self.front().map(|front| front.shares.summary(&connections)).unwrap_or_default();
+        pb::SummarizeSharesResponse { sessions: self.clients().map_or(0, Clients::count) as u64, ..summary }
+    }
+
+    /// Does this node's part of a task. None if the node does not serve the task's share.
+    async fn run_own(&self, task: Task) -> Result<Option<Done>, Status> {
+        Ok(match task {
+            Task::ListUsage(request) => self.own_usage(&request).await?.map(Done::Usage),
+            Task::ListSnapshots(request) => self.list_own_snapshots(&request.share).await?.map(Done::Snapshots),
+            Task::DeleteSnapshot(request) => self.delete_own_snapshot(&request).await?.map(Done::Deleted),
+            Task::ListOpens(request) => Some(Done::Opens(self.own_open_files(&request).await?)),
+            Task::Drain(request) => {
+                // Only a node itself may drain it, so the work runs outside the calling node's identity.
+                let service = rpc::own_admin_service(self.coordinator.clone(), &self.options);
+                let from = rpc::caller().address.unwrap_or(self.config.listen);
+                let drained = rpc::as_administrator("in a browser", from, service.drain_node(Request::new(request))).await?;
+                Some(Done::Drained(drained.into_inner()))
+            }
+        })
+    }
+
+    /// Has a member do its part of a task.
+    async fn run_at(&self, member: &MemberStatus, task: Task, within: Duration) -> Result<Option<Done>, Status> {
+        if member.node == self.config.node {
+            return Box::pin(self.run_own(task)).await;
+        }
+        let others = self.others.clone().within(within);
+        match others.run_task(&member.member.address, pb::RunTaskRequest { task: Some(task) }).await {
+            Ok(answer) => Ok(answer.done),
+            Err(AdminError::Unavailable(why)) => Err(Status::unavailable(why)),
+            Err(AdminError::Unknown(why)) => Err(Status::deadline_exceeded(why)),
+            Err(AdminError::Refused(why) | AdminError::Invalid(why)) => Err(Status::failed_precondition(why)),
+        }
+    }
+
+    /// Has this node do a task on a share, or else the first member that serves the share.
+    async fn run_where_served(&self, task: Task, within: Duration) -> Result<Done, Status> {
+        let mut members = self.members().await?;
+        members.sort_by_key(|member| member.node != self.config.node);
+        let mut silent = String::new();
+        for member in &members {
+            match self.run_at(member, task.clone(), within).await {
+                Ok(Some(done)) => return Ok(done),
+                Ok(None) => {}
+                Err(status) if status.code() == Code::Unavailable && member.node != self.config.node => {
+                    silent = format!(" ({} has not answered)", member.node);
+                }
+                Err(status) => return Err(status),
+            }
+        }
+        Err(Status::failed_precondition(format!("no node serves the share now{silent}: tenure doctor says why")))
+    }
+
+    async fn own_usage(&self, request: &pb::ListShareUsageRequest) -> Result<Option<pb::ListShareUsageResponse>, Status> {
+        let record = self.share_named(&request.share).await?;
+        let slot = self.front().and_then(|front| front.shares.named(&record.name)).filter(|slot| slot.is_working());
+        let Some(share) = slot.and_then(|slot| slot.served_now()) else { return Ok(None) };
+        let why = match tokio::time::timeout(STORAGE_WITHIN, share.usage(&request.after)).await {
+            Ok(Ok(page)) => return Ok(Some(page)),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "the file system does not answer".to_owned(),
+        };
+        Err(Status::failed_precondition(format!("{} cannot measure {record}: {why}", self.config.node)))
+    }
+
+    /// Drains or resumes any member, for an administrator in a browser.
+    pub(super) async fn drain_member(self: &Arc<Self>, node: NodeId, resume: bool) -> Result<(), Status> {
+        let drain = move |own: Arc<CatalogNode>| async move {
+            let member = own.members().await?.into_iter().find(|member| member.node == node);
+            let member = member.ok_or_else(|| Status::not_found(format!("{node} is not a member")))?;
+            own.run_at(&member, Task::Drain(pb::DrainNodeRequest { node: node.get(), resume }), TASK_WITHIN).await
+        };
+        let what = format!("ask {node} to {}", if resume { "resume" } else { "drain" });
+        self.audited((what, String::new()), drain).await.map(drop)
+    }
+}
+
+#[tonic::async_trait]
+impl ManagementService for Service {
+    async fn summarize_shares(&self, _: Request<pb::SummarizeSharesRequest>) -> Answer<pb::SummarizeSharesResponse> {
+        Ok(Response::new(self.0.summarize_shares()))
+    }
+
+    async fn list_share_usage(&self, request: Request<pb::ListShareUsageRequest>) -> Answer<pb::ListShareUsageResponse> {
+        let done = self.0.run_where_served(Task::ListUsage(request.into_inner()), TASK_WITHIN).await?;
+        if let Done::Usage(page) = done { Ok(Response::new(page)) } else { Err(wrong_answer()) }
+    }
+
+    async fn list_share_snapshots(
+        &self,
+        request: Request<pb::ListShareSnapshotsRequest>,
+    ) -> Answer<pb::ListShareSnapshotsResponse> {
+        let done = self.0.run_where_served(Task::ListSnapshots(request.into_inner()), TASK_WITHIN).await?;
+        if let Done::Snapshots(all) = done { Ok(Response::new(all)) } else { Err(wrong_answer()) }
+    }
+
+    async fn delete_share_snapshot(
+        &self,
+        request: Request<pb::DeleteShareSnapshotRequest>,
+    ) -> Answer<pb::DeleteShareSnapshotResponse> {
+        let request = request.into_inner();
+        let audit =
+            (format!("delete the snapshot {} of share {}", quoted(&request.name), quoted(&request.share)), request.reason.clone());
+        let delete = |node: Arc<CatalogNode>| async move {
+            let done = node.run_where_served(Task::DeleteSnapshot(request), SNAPSHOT_WITHIN).await?;
+            if let Done::Deleted(deleted) = done { Ok(deleted) } else { Err(wrong_answer()) }
+        };
+        self.0.audited(audit, delete).await
+    }
+
+    async fn list_open_files(&self, request: Request<pb::ListOpenFilesRequest>) -> Answer<pb::ListOpenFilesResponse> {
+        self.0.open_files(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn end_user_sessions(&self, request: Request<pb::EndUserSessionsRequest>) -> Answer<pb::EndUserSessionsResponse> {
+        let pb::EndUserSessionsRequest { user, address, reason } = request.into_inner();
+        let from = if address.is_empty() { String::new() } else { format!(" from {}", quoted(&address)) };
+        let what = format!("end the sessions of {}{from}", quoted(&user));
+        self.0.audited((what, reason), |node| async move { node.end_user(user.trim(), address.trim()).await }).await
+    }
+
+    async fn set_web_admin(&self, request: Request<pb::SetWebAdminRequest>) -> Answer<pb::SetWebAdminResponse> {
+        let request = request.into_inner();
+        let what = format!("turn administration in the browser {}", if request.enabled { "on" } else { "off" });
+        self.0.audited((what, String::new()), |node| async move { node.set_web_admin(&request).await }).await
+    }
+
+    async fn describe_web_admin(&self, _: Request<pb::DescribeWebAdminRequest>) -> Answer<pb::DescribeWebAdminResponse> {
+        self.0.describe_web_admin().await.map(Response::new)
+    }
+}
+
+#[tonic::async_trait]
+impl NodeTaskService for Service {
+    async fn run_task(&self, request: Request<pb::RunTaskRequest>) -> Answer<pb::RunTaskResponse> {
+        let task = request.into_inner().task.ok_or_else(|| Status::invalid_argument("task: this version does not know it"))?;
+        // The task goes on if the calling node dies, so that no command on snapshots is killed.
+        let node = Arc::clone(&self.0);
+        let done = rpc::for_caller(Box::pin(async move { node.run_own(task).await })).await?;
+        Ok(Response::new(pb::RunTaskResponse { done }))
+    }
+}

@@ -1,0 +1,34 @@
+//! The fields of a form or of a query.
+
+use std::collections::BTreeMap;
+
+use sha2::{Digest as _, Sha256};
+
+/// Of two fields with one name the later counts, so a checked box overrides the hidden field before it.
+#[derive(Default)]
+pub(super) struct Fields {
+    values: BTreeMap<String, String>,
+    /// The same for each repeat of one form. Each form has a random field, so others differ.
+    pub(super) id: u64,
+}
+
+impl Fields {
+    pub(super) fn parse(bytes: &[u8]) -> Fields {
+        let id = u64::from_le_bytes(*Sha256::digest(bytes).first_chunk().expect("SHA-256 has 32 bytes"));
+        Fields { values: form_urlencoded::parse(bytes).into_owned().collect(), id }
+    }
+
+    pub(super) fn find(&self, name: &str) -> Option<&str> {
+        self.values.get(name).map(String::as_str)
+    }
+
+    /// Empty if the field is missing.
+    pub(super) fn get(&self, name: &str) -> &str {
+        self.find(name).unwrap_or_default()
+    }
+}
+
+/// A path with a query.
+pub(super) fn url(path: &str, query: &[(&str, &str)]) -> String {
+    format!("{path}?{}", form_urlencoded::Serializer::new(String::new()).extend_pairs(query).finish())
+}

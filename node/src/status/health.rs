@@ -1,0 +1,172 @@
+//! Decides a cluster's health. [`judge`] is the one source for `status`, `doctor`, `upgrade check`,
+//! the pages, the probe `/healthz` and the alert `TenureDegraded`.
+
+mod cluster;
+mod fences;
+mod node;
+mod shares;
+mod stopping;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raft::types::NodeId;
+use serde::Serialize;
+
+pub(crate) use self::node::{LAG_MAX, SLOW};
+pub(crate) use self::shares::{LISTED_MAX, works};
+pub(crate) use self::stopping::losses_by_a_stop;
+use super::ClusterReport;
+use super::survey::Answers;
+use crate::output::some_of;
+
+/// How bad a finding is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Verdict {
+    /// As it should be.
+    Ok,
+    /// Look at it soon.
+    Warning,
+    /// Something does not work.
+    Bad,
+}
+
+/// The result of one check.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(crate) struct Finding {
+    pub(crate) verdict: Verdict,
+    /// The node, as `n2`, or `cluster`.
+    pub(crate) subject: String,
+    /// The name of the check.
+    pub(crate) check: &'static str,
+    pub(crate) found: String,
+    /// The finding as a sentence for `status` and the pages. Without one, only `doctor` shows it.
+    #[serde(skip)]
+    notice: Option<String>,
+    /// Set if the finding makes the cluster degraded, with the node, share or address concerned.
+    #[serde(skip)]
+    trouble: Option<(Trouble, String)>,
+}
+
+/// The reasons for which a cluster is degraded, in the order of the first line of `status`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Trouble {
+    Down,
+    /// The leader hears the node, and the caller does not.
+    OutOfReach,
+    BadMount,
+    Unserved,
+    OnlyOnDrained,
+    AddressUnheld,
+    Hangs,
+    Fence,
+    Domain,
+    Full,
+    LogDiskFull,
+    CertificateExpired,
+}
+
+impl Trouble {
+    fn phrase(self, items: &str) -> String {
+        match self {
+            Trouble::Down => format!("{items} down"),
+            Trouble::OutOfReach => format!("no answer here from {items}"),
+            Trouble::BadMount => format!("a share has a BAD mount on {items}"),
+            Trouble::Unserved => format!("a share is not served by {items}"),
+            Trouble::OnlyOnDrained => format!("only drained nodes have {items}"),
+            Trouble::AddressUnheld => format!("no node has {items}"),
+            Trouble::Hangs => format!("the storage hangs on {items}"),
+            Trouble::Fence | Trouble::Domain => items.to_owned(),
+            Trouble::Full => format!("a share is full ({items})"),
+            Trouble::LogDiskFull => format!("the log's disk is full on {items}"),
+            Trouble::CertificateExpired => format!("the certificate has expired on {items}"),
+        }
+    }
+}
+
+impl Finding {
+    pub(crate) fn new(verdict: Verdict, subject: &str, check: &'static str, found: String) -> Finding {
+        Finding { verdict, subject: subject.to_owned(), check, found, notice: None, trouble: None }
+    }
+
+    pub(crate) fn of_node(verdict: Verdict, node: u64, check: &'static str, found: String) -> Finding {
+        Finding::new(verdict, &NodeId::new(node).to_string(), check, found)
+    }
+
+    pub(crate) fn of_cluster(verdict: Verdict, check: &'static str, found: String) -> Finding {
+        Finding::new(verdict, "cluster", check, found)
+    }
+
+    /// Has `status` and the pages show this sentence, unless all is in order.
+    fn noticed_as(self, sentence: String) -> Finding {
+        Finding { notice: (self.verdict != Verdict::Ok).then_some(sentence), ..self }
+    }
+
+    fn degrading(self, trouble: Trouble, item: impl Into<String>) -> Finding {
+        Finding { trouble: Some((trouble, item.into())), ..self }
+    }
+
+    fn degrading_if_bad(self, trouble: Trouble, item: impl Into<String>) -> Finding {
+        if self.verdict == Verdict::Bad { self.degrading(trouble, item) } else { self }
+    }
+
+    /// True if the finding makes the cluster degraded.
+    pub(crate) fn degrades(&self) -> bool {
+        self.trouble.is_some()
+    }
+}
+
+/// All findings on a cluster, except for its majority.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Health {
+    /// The worst are first.
+    pub(crate) findings: Vec<Finding>,
+}
+
+/// Judges a cluster by its nodes' answers. `now` is in seconds since 1970.
+pub(super) fn judge(report: &ClusterReport, answers: &Answers, now: u64) -> Health {
+    let mut findings = cluster::of_whole(report);
+    for (id, status) in &answers.statuses {
+        findings.extend(node::of_itself(status, now));
+        findings.extend(shares::of_node(status, answers.shares.get(id)));
+    }
+    findings.extend(answers.fencing.values().flat_map(fences::of_node));
+    findings.sort_by_key(|finding| std::cmp::Reverse(finding.verdict));
+    Health { findings }
+}
+
+impl Health {
+    /// One phrase for each reason why the cluster is degraded.
+    pub(crate) fn troubles(&self) -> Vec<String> {
+        let mut items = BTreeMap::<Trouble, BTreeSet<&str>>::new();
+        for (trouble, item) in self.findings.iter().filter_map(|finding| finding.trouble.as_ref()) {
+            items.entry(*trouble).or_default().insert(item);
+        }
+        items.into_iter().map(|(trouble, items)| trouble.phrase(&some_of(items))).collect()
+    }
+
+    /// The sentences for `status` and the pages, each once.
+    pub(crate) fn notices(&self) -> Vec<(Verdict, &str)> {
+        let mut seen = BTreeSet::new();
+        let notices = self.findings.iter().filter_map(|finding| Some((finding.verdict, finding.notice.as_deref()?)));
+        notices.filter(|(_, sentence)| seen.insert(*sentence)).collect()
+    }
+}
+
+/// JSON has the findings that are not in order.
+impl Serialize for Health {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.findings.iter().filter(|finding| finding.verdict != Verdict::Ok))
+    }
+}
+
+/// The verdict on free space, and the free percentage. None if the size is unknown.
+fn of_room(free: u64, size: u64) -> Option<(Verdict, u128)> {
+    let percent = (u128::from(free) * 100).checked_div(size.into())?;
+    let verdict = match percent {
+        0..3 => Verdict::Bad,
+        3..15 => Verdict::Warning,
+        _ => Verdict::Ok,
+    };
+    Some((verdict, percent))
+}

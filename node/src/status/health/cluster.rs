@@ -1,0 +1,59 @@
+//! The checks of the cluster as a whole: its members, fences, domain and addresses.
+
+use std::collections::BTreeSet;
+
+use tenure_catalog::quoted;
+
+use super::{Finding, Trouble, Verdict};
+use crate::status::ClusterReport;
+use crate::status::addresses::{AddressReport, PoolReport};
+use crate::status::domain::DomainReport;
+
+pub(super) fn of_whole(report: &ClusterReport) -> Vec<Finding> {
+    let versions: BTreeSet<&str> = report.members.iter().filter_map(|member| member.version.as_deref()).collect();
+    let skew = if versions.len() > 1 { Verdict::Warning } else { Verdict::Ok };
+    let mut findings = vec![Finding::of_cluster(skew, "versions", Vec::from_iter(versions).join(", "))];
+    let silence = if report.voters_up() > report.voters() / 2 { Trouble::Down } else { Trouble::OutOfReach };
+    for member in report.members.iter().filter(|member| !member.up) {
+        let found = format!("no answer from {}", member.address);
+        findings.push(Finding::new(Verdict::Bad, &member.node, "answers", found).degrading(silence, &member.node));
+    }
+    for fence in &report.fences {
+        let finding =
+            Finding::of_cluster(if fence.problem.is_some() { Verdict::Bad } else { Verdict::Warning }, "fence", fence.to_string());
+        findings.push(finding.noticed_as(fence.to_string()).degrading(Trouble::Fence, fence.headline()));
+    }
+    for share in report.shares.iter().filter(|share| share.served_by.is_empty()) {
+        let Some(drained) = share.drained.first() else { continue };
+        let found = format!("only drained nodes have share {}: run tenure node resume {drained}", quoted(&share.name));
+        let finding = Finding::of_cluster(Verdict::Bad, "share", found.clone()).noticed_as(found);
+        findings.push(finding.degrading(Trouble::OnlyOnDrained, quoted(&share.name)));
+    }
+    findings.extend(report.domain.as_ref().and_then(of_domain));
+    findings.extend(of_pool(&report.pool()));
+    findings
+}
+
+fn of_domain(domain: &DomainReport) -> Option<Finding> {
+    let Some(problem) = domain.problem.as_deref().or(domain.headline) else {
+        let found = format!("{} accepts the computer account", domain.controller.as_ref()?);
+        return Some(Finding::of_cluster(Verdict::Ok, "domain", found));
+    };
+    let finding = Finding::of_cluster(Verdict::Bad, "domain", problem.to_owned()).noticed_as(problem.to_owned());
+    Some(finding.degrading(Trouble::Domain, domain.headline.unwrap_or("the domain cannot be used")))
+}
+
+fn of_pool(pool: &PoolReport) -> Vec<Finding> {
+    let of_address = |AddressReport { address, node, standby, .. }: &AddressReport| {
+        let (verdict, found) = match node {
+            None => (Verdict::Bad, format!("no node has {address}")),
+            Some(node) if standby.is_empty() => (Verdict::Warning, format!("{node} has {address}, and no other node can take it")),
+            Some(node) => (Verdict::Ok, format!("{node} has {address}")),
+        };
+        Finding::of_cluster(verdict, "address", found).degrading_if_bad(Trouble::AddressUnheld, address)
+    };
+    let of_nodes = pool
+        .problems()
+        .map(|(node, found)| Finding::new(Verdict::Warning, node, "address", found.clone()).noticed_as(format!("{node} {found}")));
+    pool.addresses.iter().map(of_address).chain(of_nodes).collect()
+}
