@@ -235,12 +235,8 @@ impl ClusterReport {
 
     /// The problems, one in each line.
     pub(crate) fn notices(&self) -> String {
-        const SHOWN_MAX: usize = 20;
-        let notices = self.health.notices();
-        let label = |verdict| if verdict == Verdict::Bad { "BAD" } else { "warning" };
-        let lines = notices.iter().take(SHOWN_MAX).map(|(verdict, sentence)| format!("{}: {sentence}", label(*verdict)));
-        let more = (notices.len() > SHOWN_MAX).then(|| format!("tenure doctor shows {} more.", notices.len() - SHOWN_MAX));
-        lines.chain(more).collect::<Vec<_>>().join("\n")
+        let line = |(verdict, sentence)| format!("{}: {sentence}", if verdict == Verdict::Bad { "BAD" } else { "warning" });
+        self.health.notices().into_iter().map(line).collect::<Vec<_>>().join("\n")
     }
 
     /// Fails if no other node would serve once this one is drained.

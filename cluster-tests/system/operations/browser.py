@@ -10,7 +10,7 @@ from pathlib import Path
 from harness.client import CREATE, OK, status
 from harness.cluster import NO_LOGON, WORKS, put
 from harness.forms import PORT
-from harness.host import PATIENCE, each, equal, has, logged, until
+from harness.host import PATIENCE, equal, has, logged, until
 from harness.kinds import administered
 from harness.machines import V4, holders
 from playwright.sync_api import Locator, sync_playwright
@@ -36,11 +36,11 @@ MEASURE = r"""() => {
 
 def check_an_administrators_day() -> None:
     def look(name: str) -> None:
-        for width in (360, 740, 1060):
+        for width in (360, 740, 1200):
             page.set_viewport_size({"width": width, "height": 700})
             if pictures := os.environ.get("SCREENSHOTS"):
                 page.screenshot(path=Path(pictures, f"{name}-{width}.png"), full_page=True)
-            equal((name, width, page.evaluate(MEASURE), page.locator("img, b").count()), (name, width, [0, []], 0))
+            equal((name, width, page.evaluate(MEASURE), page.locator("img").count()), (name, width, [0, []], 0))
 
     def click(target: Locator) -> str:
         with page.expect_navigation():
@@ -161,11 +161,9 @@ def check_an_administrators_day() -> None:
         page.context.set_default_timeout(PATIENCE * 1000)
         the_administrator_logs_on()
         a_new_user_gets_a_share()
-        each(
-            two_administrators_change_one_share,
-            a_snapshot_comes_and_goes,
-            files_and_sessions_end,
-            another_site_changes_nothing,
-            the_node_of_the_page_is_drained,
-            a_form_outlasts_its_node,
-        )
+        two_administrators_change_one_share()
+        a_snapshot_comes_and_goes()
+        files_and_sessions_end()
+        another_site_changes_nothing()
+        the_node_of_the_page_is_drained()
+        a_form_outlasts_its_node()

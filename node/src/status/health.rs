@@ -145,11 +145,15 @@ impl Health {
         items.into_iter().map(|(trouble, items)| trouble.phrase(&some_of(items))).collect()
     }
 
-    /// The sentences for `status` and the pages, each once.
-    pub(crate) fn notices(&self) -> Vec<(Verdict, &str)> {
+    /// The first sentences for `status` and the pages, each once.
+    pub(crate) fn notices(&self) -> Vec<(Verdict, String)> {
+        const SHOWN_MAX: usize = 12;
         let mut seen = BTreeSet::new();
-        let notices = self.findings.iter().filter_map(|finding| Some((finding.verdict, finding.notice.as_deref()?)));
-        notices.filter(|(_, sentence)| seen.insert(*sentence)).collect()
+        let all = self.findings.iter().filter_map(|finding| Some((finding.verdict, finding.notice.as_deref()?)));
+        let mut distinct = all.filter(|(_, sentence)| seen.insert(*sentence));
+        let mut shown: Vec<_> = distinct.by_ref().take(SHOWN_MAX).map(|(verdict, sentence)| (verdict, sentence.to_owned())).collect();
+        shown.extend(distinct.next().map(|(verdict, _)| (verdict, format!("tenure doctor shows {} more", distinct.count() + 1))));
+        shown
     }
 }
 

@@ -86,9 +86,9 @@ pub(super) async fn page(web: &Web, file: Option<&str>) -> String {
 
 /// Adds a paragraph for each problem.
 pub(in crate::serve) fn notices(page: &mut String, report: &ClusterReport) {
-    for (verdict, sentence) in report.health.notices().into_iter().take(ROWS_MAX) {
+    for (verdict, sentence) in report.health.notices() {
         let (class, label) = if verdict == Verdict::Bad { ("bad", "BAD") } else { ("warning", "Warning") };
-        writeln!(page, "<p class=\"{class}\">{label}: {}</p>", escaped(sentence)).expect("writing to a string");
+        writeln!(page, "<p class=\"{class}\">{label}: {}</p>", escaped(&sentence)).expect("writing to a string");
     }
 }
 
