@@ -90,7 +90,7 @@ pub(crate) fn of_file(error: Error) -> NtStatus {
         Error::Exhausted => NtStatus::INSUFFICIENT_RESOURCES,
         Error::Unsupported => NtStatus::NOT_SUPPORTED,
         Error::Io(errno) => {
-            tracing::warn!(errno, "unexpected file system error");
+            tracing::warn!(errno, %error, "unexpected file system error");
             NtStatus::UNEXPECTED_IO_ERROR
         }
     }

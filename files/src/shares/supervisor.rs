@@ -108,7 +108,8 @@ async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, others: &Admin
             Ok(Some((folder, share))) => supervisor.serve(folder, &share, suspensions, turns).await,
             Ok(None) => {}
             Err(error) => {
-                let problem = format!("its folder {} cannot be used: {error}", slot.config().path.display());
+                let path = &slot.config().path;
+                let problem = format!("its folder {} cannot be used: {}", path.display(), Abilities::explain_error(path, error));
                 supervisor.report(State { problems: vec![problem], ..State::default() });
             }
         }
@@ -309,7 +310,8 @@ impl Supervisor<'_> {
 
     /// Looks at a share that is served. The error says why it must not be served any longer.
     async fn check(&mut self, folder: &mut Folder, share: &Arc<Share>) -> Result<(), Vec<String>> {
-        let unusable = |error| vec![format!("its folder cannot be used: {error}")];
+        let unusable =
+            |error| vec![format!("its folder cannot be used: {}", Abilities::explain_error(&share.config().path, error))];
         let volume = share.volume.clone();
         // The key may have changed while the node opened the share.
         volume.set_snapshot_folder(share.config().snapshots.as_ref());

@@ -68,8 +68,13 @@ pub enum Error {
     #[error("the file system can not do that")]
     Unsupported,
     /// Everything else; the host's error number is kept for the log (STATUS_UNEXPECTED_IO_ERROR).
-    #[error("the file system returned errno {0}")]
+    #[error("the file system reports an error: {}", text_of(*.0))]
     Io(i32),
+}
+
+/// The host's words for an error number. The number is 0 if the host gave none.
+fn text_of(errno: i32) -> String {
+    if errno == 0 { "a read or write was incomplete".to_owned() } else { std::io::Error::from_raw_os_error(errno).to_string() }
 }
 
 /// What operations on files return.

@@ -5,6 +5,7 @@
 //! refreshes a file before it reads. [Probes](probe) show how much that takes. On a local file system it takes nothing.
 
 pub(crate) mod abilities;
+mod advice;
 pub(crate) mod claims;
 pub(crate) mod declared;
 pub(crate) mod history;

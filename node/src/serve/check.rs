@@ -90,7 +90,8 @@ impl Findings {
             if let Err(why) = usable(&served.path, needed) {
                 self.faults.push(format!("share.path of '{name}' ({}) {why}", served.path.display()));
             } else if let Err(error) = self.file_system(name, &served.path) {
-                self.faults.push(format!("share.path of '{name}' ({}) cannot be used: {error}", served.path.display()));
+                let why = Abilities::explain_error(&served.path, error);
+                self.faults.push(format!("share.path of '{name}' ({}) cannot be used: {why}", served.path.display()));
             }
         }
     }

@@ -7,6 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use rustix::io::Errno;
 
 use super::Mount;
+use super::advice::remedy;
 use super::declared::Declared;
 use super::probe::{Defect, PROBE_XATTR, Probe, RENAMED, open, present};
 use super::shortcomings::Shortcomings;
@@ -80,7 +81,8 @@ impl Abilities {
 
     /// A sentence for operators on a defect of this file system, with the remedy.
     pub fn explain(&self, defect: Defect) -> String {
-        self.declared.stale_data().filter(|_| defect == Defect::StaleData).unwrap_or_else(|| defect.to_string())
+        let declared = self.declared.stale_data().filter(|_| defect == Defect::StaleData);
+        declared.unwrap_or_else(|| format!("{defect}; {}", remedy(self.declared.file_system, defect)))
     }
 
     fn tried(path: &Path, declared: &Declared) -> Result<Abilities> {

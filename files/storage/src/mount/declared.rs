@@ -19,6 +19,7 @@ const GLUSTER_CACHES: [(&str, &str); 4] = [
 /// The settings of a mount that matter to a node. When they change, the node probes the mount anew.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Declared {
+    pub(super) file_system: FileSystem,
     /// The options of the mount.
     options: String,
     /// The types of GlusterFS' translators.
@@ -43,7 +44,7 @@ impl Declared {
         let unknown = Declared { storage: Storage::Other, ..Declared::default() };
         // A container may have only a folder of the mount, and then relies on probes.
         let Some(mount) = mounts.iter().max_by_key(|mount| mount.shows_top) else { return Ok(unknown) };
-        let mut declared = Declared { options: mount.options.clone(), ..unknown };
+        let mut declared = Declared { file_system: mount.file_system, options: mount.options.clone(), ..unknown };
         if mount.file_system == FileSystem::Ceph {
             (declared.lacks_inode_limit, declared.drops_old_pages, declared.coherent) = (true, true, !mount.is_fuse);
             declared.snapshot_folder =

@@ -8,14 +8,19 @@ use std::path::{Path, PathBuf};
 use crate::error::Result;
 use crate::metadata::identity;
 
-/// The file systems that need special treatment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The file systems that need special treatment, or their own advice.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum FileSystem {
     Ceph,
     Gluster,
     Zfs,
     Ext4,
     Xfs,
+    Nfs,
+    Moose,
+    Seaweed,
+    Rclone,
+    #[default]
     Other,
 }
 
@@ -112,6 +117,11 @@ fn parse(table: &[u8], device: Option<&str>) -> Vec<MountEntry> {
             b"zfs" => FileSystem::Zfs,
             b"ext2" | b"ext3" | b"ext4" => FileSystem::Ext4,
             b"xfs" => FileSystem::Xfs,
+            b"nfs" | b"nfs4" => FileSystem::Nfs,
+            b"fuse.mfs" | b"fuse.moosefs" => FileSystem::Moose,
+            b"fuse" if source.starts_with(b"mfs#") || source.starts_with(br"mfs\043") => FileSystem::Moose,
+            b"fuse.seaweedfs" => FileSystem::Seaweed,
+            b"fuse.rclone" => FileSystem::Rclone,
             _ => FileSystem::Other,
         };
         device.is_none_or(|device| *own == device.as_bytes()).then(|| MountEntry {

@@ -32,35 +32,26 @@ pub(crate) const RENAMED: [&str; 2] = ["before", "after"];
 pub(crate) const PROBE_XATTR: &str = "user.tenure.probe";
 
 /// Something that a file system lacks, and that the nodes cannot make up for.
+/// [`Abilities::explain`](crate::Abilities::explain) adds the remedy for the mount at hand.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Defect {
     /// No `user.` attributes.
-    #[error(
-        "the file system has no extended attributes for users, so ids, streams and access lists do not survive a restore; mount it with user_xattr, or NFS with vers=4.2"
-    )]
+    #[error("the file system has no extended attributes for users, so ids, streams and access lists do not survive a restore")]
     NoAttributes,
     /// `fsync` fails.
-    #[error("the file system refuses fsync, so FLUSH cannot work; mount it with sync, and without an option that turns fsync off")]
+    #[error("the file system refuses fsync, so FLUSH cannot work")]
     NoSync,
     /// Contents or sizes stay stale.
-    #[error(
-        "this node's mount does not show what another node has written; mount NFS with noac, ceph-fuse with --fuse_disable_pagecache=true, GlusterFS with direct-io-mode=enable and the volume's performance.quick-read and performance.stat-prefetch off"
-    )]
+    #[error("this node's mount does not show what another node has written")]
     StaleData,
     /// Directory entries stay stale.
-    #[error(
-        "this node's mount does not show a rename by another node; mount NFS with lookupcache=none, GlusterFS with entry-timeout=0 and the volume's performance.nl-cache and performance.readdir-ahead off"
-    )]
+    #[error("this node's mount does not show a rename by another node")]
     StaleNames,
     /// Extended attributes stay stale.
-    #[error(
-        "this node's mount does not show an extended attribute that another node has set; mount NFS with noac, and take user.* out of GlusterFS' performance.xattr-cache-list"
-    )]
+    #[error("this node's mount does not show an extended attribute that another node has set")]
     StaleAttributes,
     /// The mounts number files differently.
-    #[error(
-        "the nodes see different inode numbers for one file, so leases and share modes do not hold between them; mount FUSE with use_ino, and no node with ino32 or enable-ino32"
-    )]
+    #[error("the nodes see different inode numbers for one file, so leases and share modes do not hold between them")]
     InodesDiffer,
 }
 

@@ -68,7 +68,7 @@ impl Mount {
             (
                 renumbers,
                 "its mount gives a folder another inode number when the folder is renamed, so leases, share modes and NFS handles \
-                 do not follow the folder; mount mergerfs with inodecalc=devino-hash",
+                 do not follow the folder; if the mount is of mergerfs, give it inodecalc=devino-hash",
             ),
         ];
         all.into_iter().filter_map(|(applies, warning)| applies.then_some(warning)).collect()
