@@ -40,7 +40,7 @@ impl Audited {
 impl Share {
     /// The folder that the client sees, if that depends on a user. The audit log's paths begin there.
     pub fn home(&self) -> Option<String> {
-        (self.config().is_personal() && !self.is_above_homes()).then(|| self.top().to_string())
+        (self.config().is_personal() && !self.is_above_homes()).then(|| self.live().top().to_string())
     }
 }
 

@@ -67,7 +67,7 @@ pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
 #[doc(hidden)]
 pub use special::{FOLDER_MARK, JUNCTION_MARK, SpecialFile, WINDOWS_TARGET, ea_bytes, reparse_tag};
 #[doc(hidden)]
-pub use storage::{NoRoom, Threads, without_private_characters};
+pub use storage::{NoRoom, SnapshotFolder, Threads, without_private_characters};
 #[doc(hidden)]
 pub use tenure_sdk::waits;
 #[doc(hidden)]

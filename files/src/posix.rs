@@ -10,12 +10,14 @@
 mod attributes;
 mod delegations;
 mod lasting;
+mod listing;
 mod metadata;
 mod names;
 mod new;
 mod repeats;
 mod search;
 mod smb;
+mod versions;
 
 use std::sync::Arc;
 
@@ -30,6 +32,10 @@ pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
 pub use self::delegations::{NfsListener, NfsNotice};
 pub use self::lasting::{Holdings, OpenRequest};
 pub(crate) use self::search::Searches;
+#[doc(hidden)]
+pub use self::versions::VersionId;
+pub(crate) use self::versions::VersionPaths;
+use self::versions::VersionPlace;
 use crate::budget::Kept;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -54,6 +60,8 @@ pub struct Inode {
     delegation: Option<OpenId>,
     /// It has the handle of an earlier open, whose path may be a former one.
     is_of_open: bool,
+    /// Set for a `.snapshot`, and for the files below one.
+    version: Option<Arc<VersionPlace>>,
 }
 
 impl Share {
@@ -105,7 +113,7 @@ impl Open {
         let writer = self.handle.has_written().then_some(self.id);
         let entry = Entry::File(Arc::clone(&self.handle));
         let share = share.view_at(|| self.handle.path(), false)?;
-        is_same.then(|| Inode { share: Arc::clone(share), entry, writer, delegation: None, is_of_open: true })
+        is_same.then(|| Inode { share: Arc::clone(share), entry, writer, delegation: None, is_of_open: true, version: None })
     }
 }
 
@@ -115,7 +123,7 @@ impl Inode {
             Object::File(handle) => Entry::File(handle.into()),
             Object::Special(link) => Entry::Special(link.into()),
         };
-        let inode = Inode { share: Arc::clone(share), entry, writer: None, delegation: None, is_of_open: false };
+        let inode = Inode { share: Arc::clone(share), entry, writer: None, delegation: None, is_of_open: false, version: None };
         if !share.reaches(&inode.path()) {
             return Err(FileError::NotFound);
         }
@@ -126,6 +134,9 @@ impl Inode {
 
     /// Its id, which never changes.
     pub fn id(&self) -> FileId {
+        if let Some(place) = &self.version {
+            return place.id.file();
+        }
         match &self.entry {
             Entry::File(handle) => handle.id(),
             Entry::Special(link) => link.id,
@@ -173,6 +184,9 @@ impl Inode {
 
     /// Its path in the share.
     pub fn path_in_share(&self) -> SmbPath {
+        if let Some(place) = &self.version {
+            return place.path_in_share();
+        }
         self.path().seen_from(&self.share.view.top).unwrap_or_default()
     }
 
@@ -197,6 +211,8 @@ impl Inode {
         work: impl FnOnce(&Inode, &Token) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         caller.enter(&self.share)?;
+        // A snapshot is seldom in memory, so no thread of the runtime should wait for one.
+        let cost = if self.version.is_some() { Cost::Long } else { cost };
         let (inode, token) = (self.clone(), Arc::clone(&caller.token));
         caller.run(&self.share, cost, move || Ok(work(&inode, &token))).await?
     }
@@ -211,8 +227,8 @@ impl Inode {
         let config = self.share.config();
         let of_view = match self.share.is_above_homes() {
             true if config.may_have_top(self.path().names()) => AccessMask::READ_ATTRIBUTES,
-            true => AccessMask::FILE_GENERIC_READ | AccessMask::FILE_GENERIC_EXECUTE,
-            false => AccessMask::FILE_ALL,
+            false if self.version.is_none() => AccessMask::FILE_ALL,
+            _ => AccessMask::FILE_GENERIC_READ | AccessMask::FILE_GENERIC_EXECUTE,
         };
         Ok(own & of_view & config.allows(token))
     }
@@ -268,7 +284,7 @@ impl Inode {
 
     /// True if it is another user's recycle bin, or lies in one. It blocks.
     fn is_hidden_in_bin(&self, token: &Token) -> storage::Result<bool> {
-        if !has_bins_in(&self.path_in_share()) {
+        if self.version.is_none() && !has_bins_in(&self.path_in_share()) {
             return Ok(false);
         }
         self.share.is_in_others_bin(token, &self.handle().map_or_else(|_| self.above(), |handle| handle.with_above())?)
@@ -277,7 +293,7 @@ impl Inode {
     /// True if the users of one client get different listings of this folder.
     #[doc(hidden)]
     pub fn is_listed_per_user(&self) -> bool {
-        self.share.config().hide_unreadable || may_be_parent_of_bins(&self.path())
+        self.is_snapshot_list() || self.share.config().hide_unreadable || may_be_parent_of_bins(&self.path())
     }
 
     /// The entry of this folder with exactly this name. It blocks.
@@ -285,13 +301,17 @@ impl Inode {
         if !self.may_look_up(token)? {
             return Err(FileError::AccessDenied);
         }
-        let child = Inode::of(&self.share, self.handle()?.entry(name)?)?;
+        let child = match &self.version {
+            Some(place) => place.child(token, name)?,
+            None => Inode::of(&self.share, self.handle()?.entry(name)?)?,
+        };
         if child.is_hidden_in_bin(token)? { Err(FileError::AccessDenied) } else { Ok(child) }
     }
 
     /// Records its place, so that every node can find it by its id. It blocks.
     fn recorded(self) -> storage::Result<Inode> {
         match &self.entry {
+            _ if self.version.is_some() => {}
             Entry::File(handle) => handle.record_place()?,
             Entry::Special(link) => self.share.volume.record_special(link)?,
         }
@@ -322,57 +342,11 @@ impl Inode {
     #[doc(hidden)]
     pub async fn parent_in(&self, caller: &mut Caller<'_>, view: &Arc<Share>) -> Result<Option<Inode>> {
         self.require(caller, AccessMask::EXECUTE).await?;
+        if let Some(place) = &self.version {
+            return Box::pin(place.parent(caller, view)).await.map(Some);
+        }
         let Some(path) = self.path().parent().filter(|_| !view.is_top(&self.path())) else { return Ok(None) };
         view.find_inode(caller, move |share| share.volume.open_exact(&path)).await.map(Some)
-    }
-
-    /// The names in this folder, in no order.
-    pub async fn names(&self, caller: &mut Caller<'_>) -> Result<Vec<Name>> {
-        self.require(caller, AccessMask::READ_DATA).await?;
-        let turn = caller.listing_turn(&self.share).await?;
-        turn.run(self.run(caller, Cost::Long, |folder, _| Ok(folder.handle()?.entry_names()?))).await
-    }
-
-    /// The entries that `select` makes of this folder's names: the first in sort order, as many as
-    /// fit in memory.
-    #[doc(hidden)]
-    pub async fn window<T: Ord + Send + 'static>(
-        &self,
-        caller: &mut Caller<'_>,
-        select: impl Fn(&Name) -> Option<T> + Send + 'static,
-    ) -> Result<Window<T>> {
-        self.require(caller, AccessMask::READ_DATA).await?;
-        let turn = caller.listing_turn(&self.share).await?;
-        turn.run(self.run(caller, Cost::Long, move |folder, _| Ok(folder.handle()?.window(select)?))).await
-    }
-
-    /// The attributes of these entries. Each is none if it has gone or is hidden. With `by_id` the client can find them by their ids afterwards.
-    pub async fn list(&self, caller: &mut Caller<'_>, names: Vec<Name>, by_id: bool) -> Result<Vec<Option<InodeAttributes>>> {
-        self.require(caller, AccessMask::READ_DATA).await?;
-        let turn = caller.listing_turn(&self.share).await?;
-        let listed = self.run(caller, Cost::Long, move |folder, token| {
-            let hides_unreadable = folder.share.config().hide_unreadable;
-            let look = |name: &Name| {
-                let entry = Inode::of(&folder.share, folder.handle()?.entry(name)?)?;
-                if entry.is_hidden_in_bin(token)? || hides_unreadable && !entry.allowed(token)?.contains(AccessMask::READ_DATA) {
-                    return Err(FileError::NotFound);
-                }
-                match &entry.entry {
-                    Entry::File(handle) if by_id => handle.note_place()?,
-                    Entry::Special(link) if by_id => folder.share.volume.record_special(link)?,
-                    Entry::File(_) | Entry::Special(_) => {}
-                }
-                entry.attributes_now()
-            };
-            let shown = |name: &Name| match look(name) {
-                Err(FileError::NotFound | FileError::AccessDenied) => Ok(None),
-                found => Ok(Some(found?)),
-            };
-            let listed = folder.share.volume.side_by_side(&names, shown);
-            folder.share.volume.save_places()?;
-            listed.into_iter().collect()
-        });
-        turn.run(listed).await
     }
 
     /// Fails unless the caller has one of these rights.
@@ -391,6 +365,10 @@ impl Inode {
         let mut open =
             Open::new(caller.service.next_look(), &self.share, Arc::clone(self.handle()?), access, CreateOptions::empty());
         (open.is_posix, open.is_foreign, open.writer, open.delegation) = (true, true, self.writer, self.delegation);
+        // A snapshot has stored the id of the live file.
+        if self.share.view.version.is_some() {
+            open.key.file = self.id();
+        }
         Ok(open)
     }
 }

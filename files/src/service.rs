@@ -33,7 +33,7 @@ pub(crate) use self::locks::Lock;
 pub use self::notices::{Notice, Notices};
 pub use self::own_node::OwnNode;
 use crate::error::Result;
-use crate::posix::NfsListener;
+use crate::posix::{NfsListener, VersionPaths};
 use crate::shares::Shares;
 
 /// Deletions that the table is being told of at most. For one more, the client waits.
@@ -50,6 +50,7 @@ pub struct Service {
     /// Changes of files that are under way, each until the table has heard that it is made.
     pub(crate) changes: TaskTracker,
     pub(crate) nfs_listener: OnceLock<Box<dyn NfsListener>>,
+    pub(crate) version_paths: VersionPaths,
     /// When the table had registered it.
     pub(crate) begun: Instant,
     seed: Option<NonZeroU64>,
@@ -100,6 +101,7 @@ impl Service {
             near,
             changes,
             nfs_listener: OnceLock::new(),
+            version_paths: VersionPaths::default(),
             begun: Instant::now(),
             seed,
             intent_counts,

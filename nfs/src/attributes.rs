@@ -198,7 +198,7 @@ impl Source {
                 4 => out.u64(if file_type == FileType::Folder { 4096 } else { stat.size }),
                 // Hard and symbolic links, settable times, preserved case, restricted chown, homogeneous, no truncation of names, and xattrs.
                 5 | 6 | 15 | 17 | 18 | 26 | 34 | 82 => out.flag(true),
-                8 => out.u64(if let FileHandle::File { share, .. } = self.handle { share } else { 0 }).u64(0),
+                8 => out.u64(self.handle.share().unwrap_or(0)).u64(0),
                 10 => out.u32(u32::try_from(self.lease_time.as_secs()).unwrap_or(u32::MAX)),
                 12 => self.acl.iter().flatten().fold(out.count(self.acl.as_ref().map_or(0, Vec::len)), |out, ace| {
                     out.flag(!ace.allows).u32(ace.flags).u32(ace.mask).bytes(ace.who.as_bytes())

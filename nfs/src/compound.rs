@@ -13,6 +13,7 @@ mod places;
 mod ranges;
 mod security;
 mod setup;
+mod versions;
 mod waiter;
 mod xattrs;
 
@@ -258,6 +259,7 @@ impl Compound {
             Operation::Sequence(_) => Err(Status::SEQUENCE_POS),
             _ if allowed.is_err() => allowed,
             Operation::Place(place) => Box::pin(self.at_place(caller, place)).await,
+            Operation::File(operation) if self.concerns_version(op) => Box::pin(self.on_version(caller, operation)).await,
             Operation::File(operation) => Box::pin(self.on_file(caller, op, operation)).await,
             Operation::FreeStateId(id) => self.free_state(id).await,
             Operation::TestStateIds(ids) => self.test_states(&ids),

@@ -1,10 +1,14 @@
 //! File handles. A handle has the id of the share and that of the file, so it is the same on all nodes and never changes.
 
+use files::posix::VersionId;
 use lease::FileId;
 
 use crate::status::{Result, Status};
 
 const VERSION: u8 = 1;
+/// The first byte for a previous version. A node of an older release refuses that byte, and so
+/// cannot take the handle for the live file.
+const IN_SNAPSHOT: u8 = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FileHandle {
@@ -14,13 +18,36 @@ pub(crate) enum FileHandle {
         share: u64,
         id: FileId,
     },
+    /// A `.snapshot`, or a file below one.
+    Version {
+        share: u64,
+        id: VersionId,
+    },
 }
 
 impl FileHandle {
+    /// None for the folder of all shares.
+    pub(crate) fn share(&self) -> Option<u64> {
+        match self {
+            FileHandle::Root => None,
+            FileHandle::File { share, .. } | FileHandle::Version { share, .. } => Some(*share),
+        }
+    }
+
+    /// The id that clients see. None for the folder of all shares.
+    pub(crate) fn file(&self) -> Option<FileId> {
+        match self {
+            FileHandle::Root => None,
+            FileHandle::File { id, .. } => Some(*id),
+            FileHandle::Version { id, .. } => Some(id.file()),
+        }
+    }
+
     pub(crate) fn encode(self) -> Vec<u8> {
         match self {
             FileHandle::Root => vec![VERSION],
             FileHandle::File { share, id } => [&[VERSION][..], &share.to_be_bytes(), &id.to_bytes()].concat(),
+            FileHandle::Version { share, id } => [&[IN_SNAPSHOT][..], &share.to_be_bytes(), &id.encode()].concat(),
         }
     }
 
@@ -31,6 +58,10 @@ impl FileHandle {
                 let (share, id) = rest.split_first_chunk().ok_or(Status::BADHANDLE)?;
                 let id = FileId::from_bytes(id.try_into().map_err(|_| Status::BADHANDLE)?);
                 Ok(FileHandle::File { share: u64::from_be_bytes(*share), id })
+            }
+            [IN_SNAPSHOT, rest @ ..] => {
+                let (share, id) = rest.split_first_chunk().ok_or(Status::BADHANDLE)?;
+                Ok(FileHandle::Version { share: u64::from_be_bytes(*share), id: VersionId::decode(id).ok_or(Status::BADHANDLE)? })
             }
             _ => Err(Status::BADHANDLE),
         }

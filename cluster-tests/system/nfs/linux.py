@@ -21,6 +21,8 @@ from harness.kinds import LEASE_SECONDS, exporting
 from harness.machines import NODES, V4, holders
 from harness.options import OPTIONS
 
+from nfs.versions import reading_versions
+
 LOCK_NOT_GRANTED = 0xC0000055
 # ShareAccess (MS-SMB2 2.2.13).
 OTHERS_READ, OTHERS_READ_AND_WRITE = 1, 3
@@ -361,12 +363,13 @@ def check_a_lock_outlives_its_node_and_not_its_client() -> None:
         with booted() as linux, ThreadPoolExecutor() as threads:
             descriptor, stop = linux.call(os.open, linux.mount(f"{V4}:/moving") / "file", os.O_RDWR | os.O_CREAT), Path("/run/stop")
             linux.call(guest_calls.lock, descriptor)
-            writing = threads.submit(linux.call, guest_calls.append_blocks, descriptor, stop, seconds=PATIENCE * OPTIONS.rounds)
-            try:
-                _, longest = writer.summary("kill", [kill_the_holder() for _ in range(OPTIONS.rounds)])
-            finally:
-                linux.call(stop.touch)
-            written = b"".join(map(guest_calls.block, range(writing.result(PATIENCE))))
+            with reading_versions(cluster, linux):
+                writing = threads.submit(linux.call, guest_calls.append_blocks, descriptor, stop, seconds=PATIENCE * OPTIONS.rounds)
+                try:
+                    _, longest = writer.summary("kill", [kill_the_holder() for _ in range(OPTIONS.rounds)])
+                finally:
+                    linux.call(stop.touch)
+                written = b"".join(map(guest_calls.block, range(writing.result(PATIENCE))))
             equal((host / "file").read_bytes(), written)
 
             # An idle client renews its lease.

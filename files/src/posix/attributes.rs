@@ -103,6 +103,8 @@ impl Inode {
                 (link.stat, if is_unix { (link.owners.0, link.owners.1, link.mode) } else { (NOBODY, NOBODY, 0o777) })
             }
         };
+        // One link tells `find` that the number of subfolders is unknown.
+        let (mode, stat) = if self.is_snapshot_list() { (mode & 0o555, Stat { links: 1, ..stat }) } else { (mode, stat) };
         Ok(InodeAttributes { id: self.id(), file_type: self.file_type(), uid, gid, mode, stat })
     }
 

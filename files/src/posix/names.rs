@@ -14,7 +14,7 @@ use crate::terms::{AccessMask, FileError, Kind, Name};
 impl Inode {
     /// Fails if this user may change nothing on the share.
     pub fn check_writable(&self, token: &Token) -> Result<()> {
-        if self.share.is_read_only_for(token) { Err(FileError::WriteProtected.into()) } else { Ok(()) }
+        if self.version.is_some() || self.share.is_read_only_for(token) { Err(FileError::WriteProtected.into()) } else { Ok(()) }
     }
 
     /// The entry of this folder with exactly this name, if it has one.

@@ -21,7 +21,14 @@ use crate::terms::{AccessMask, FileError, Kind, SmbPath};
 impl Open {
     /// The open file, folder or special file.
     pub(crate) fn inode(&self) -> Inode {
-        Inode { share: Arc::clone(&self.share), entry: self.entry(), writer: None, delegation: None, is_of_open: true }
+        Inode {
+            share: Arc::clone(&self.share),
+            entry: self.entry(),
+            writer: None,
+            delegation: None,
+            is_of_open: true,
+            version: None,
+        }
     }
 }
 

@@ -41,10 +41,9 @@ impl Share {
         self.view.uses_handles && token.uid() == Some(0)
     }
 
-    /// The folders above a file that each request has to traverse. An NFS client has traversed
-    /// those in the share when it looked the file up.
+    /// The folders above a file that each request has to traverse.
     fn on_the_way<'a>(&self, above: &'a [Vec<u8>]) -> &'a [Vec<u8>] {
-        if self.view.uses_handles { &above[..above.len().min(self.view.top.len())] } else { above }
+        self.view.folders_to_traverse().and_then(|count| above.get(..count)).unwrap_or(above)
     }
 
     /// With Windows permissions: true if an NFS client may look a name up in the last of these
@@ -64,7 +63,7 @@ impl Share {
         let enters = |count| {
             file::allowed_in(&self.config(), token, &folders[..count]).intersects(AccessMask::EXECUTE | AccessMask::READ_DATA)
         };
-        self.volume.is_unix() || (self.view.top.len() + 1..=folders.len()).all(enters)
+        self.volume.is_unix() || self.is_trusted_root(token) || (self.view.top.len() + 1..=folders.len()).all(enters)
     }
 
     /// True if a user may put such a file into the last of these folders.
@@ -120,7 +119,8 @@ impl Share {
     pub(crate) fn check_passing(&self, token: &Token, path: &SmbPath) -> storage::Result<()> {
         let folders = self.volume.descriptors_toward(path)?;
         // An administrator's backup gets past every ACL.
-        let by_acls = || token.is_administrator() || file::traverses(token, self.on_the_way(&folders));
+        let by_acls =
+            || token.is_administrator() || self.is_trusted_root(token) || file::traverses(token, self.on_the_way(&folders));
         let traverses = self.actor(token)?.map_or_else(by_acls, |actor| actor.passes(&folders));
         require(traverses && !self.is_in_others_bin(token, &folders)?)
     }

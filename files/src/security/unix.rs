@@ -39,7 +39,7 @@ impl Share {
         let (config, token) = (self.config(), self.config().unix.acting(user, &of_host));
         let uid = token.uid().filter(|_| config.unix.missing_account.is_none()).ok_or(storage::Error::AccessDenied)?;
         let (uid, lists_only) = (if names(&config.unix.admins, user) { 0 } else { uid }, config.unix.lists_only);
-        Ok(Some(Actor { token, uid, lists_only, folders_above_share: self.view.uses_handles.then_some(self.view.top.len()) }))
+        Ok(Some(Actor { token, uid, lists_only, folders_above_share: self.view.folders_to_traverse() }))
     }
 }
 

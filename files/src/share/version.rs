@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use identity::Token;
 use lease::FileId;
-use storage::{Name, Resolve, SmbPath};
+use storage::{Name, NamedSnapshot, Resolve, SmbPath, Volume};
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::{Share, View};
@@ -65,11 +65,29 @@ impl Share {
     /// The share in the snapshot of this second, and the path there for one of the live volume. It blocks.
     pub(crate) fn as_of(self: &Arc<Self>, seconds: i64, path: &SmbPath, resolve: Resolve<'_>) -> storage::Result<(Share, SmbPath)> {
         let (volume, folder) = self.volume.version(seconds, path, resolve)?;
-        let path = path.seen_from(&folder).ok_or(storage::Error::NotFound)?;
-        let top = self.view.top.get(folder.len()..).unwrap_or_default().to_vec();
-        let version = Some(Version { live: Arc::clone(self), seconds, folder });
-        let view =
-            View { top, of_host: self.view.of_host.lock().clone().into(), ids: self.view.ids.clone(), version, ..View::default() };
+        self.on_snapshot(volume, Version { live: Arc::clone(self), seconds, folder }, path)
+    }
+
+    /// Like [`as_of`](Share::as_of), for a snapshot that a client has named.
+    pub(crate) fn in_snapshot(
+        self: &Arc<Self>,
+        snapshot: &NamedSnapshot,
+        path: &SmbPath,
+        resolve: Resolve<'_>,
+    ) -> storage::Result<(Share, SmbPath)> {
+        let (volume, folder) = self.volume.open_named(snapshot, path, resolve)?;
+        self.on_snapshot(volume, Version { live: Arc::clone(self), seconds: snapshot.seconds(), folder }, path)
+    }
+
+    /// The live share in the view that decides on today's rights to an NFS client's versions.
+    pub(crate) fn checking_whole_paths(self: &Arc<Self>) -> Arc<Share> {
+        Arc::new(self.beside(Arc::clone(&self.registration), self.view.for_versions(self.view.top.clone())))
+    }
+
+    fn on_snapshot(self: &Arc<Self>, volume: Volume, version: Version, path: &SmbPath) -> storage::Result<(Share, SmbPath)> {
+        let path = path.seen_from(&version.folder).ok_or(storage::Error::NotFound)?;
+        let top = self.view.top.get(version.folder.len()..).unwrap_or_default().to_vec();
+        let view = View { version: Some(version), ..self.view.for_versions(top) };
         // Nothing changes in a snapshot, so its watchers hear nothing.
         let (changes, readers, descriptors) = (Arc::default(), Arc::default(), Descriptors::in_use(DESCRIPTORS));
         Ok((Share { volume, changes, readers, descriptors, ..self.beside(Arc::clone(&self.registration), view) }, path))

@@ -24,12 +24,28 @@ pub(crate) struct View {
     pub(super) limited_to: parking_lot::Mutex<Option<u64>>,
     /// The client reaches files by their handles, as NFS clients do, and not by their paths.
     pub(crate) uses_handles: bool,
+    /// Each request has to traverse all folders above its file, even if the client uses handles.
+    pub(super) checks_whole_paths: bool,
     /// An NFS client sees the folders above the homes of a share with `%U`.
     pub(super) is_above_homes: bool,
     /// The view of the user's own home below those folders.
     pub(super) home: Option<Arc<Share>>,
     /// Set if the volume is a snapshot.
     pub(crate) version: Option<super::version::Version>,
+}
+
+impl View {
+    /// The number of folders from the root that each request has to traverse. None means all. An
+    /// NFS client has traversed the folders in the share when it looked the file up.
+    pub(crate) fn folders_to_traverse(&self) -> Option<usize> {
+        (self.uses_handles && !self.checks_whole_paths).then_some(self.top.len())
+    }
+
+    /// The same user's view for previous versions, whose rules go by paths.
+    pub(super) fn for_versions(&self, top: Vec<Name>) -> View {
+        let (of_host, ids) = (self.of_host.lock().clone().into(), self.ids.clone());
+        View { top, of_host, ids, uses_handles: self.uses_handles, checks_whole_paths: true, ..View::default() }
+    }
 }
 
 /// A client that connects to a share.

@@ -97,6 +97,8 @@ pub use names::short_name::short_name;
 pub use names::spelling::without_private_characters;
 #[doc(hidden)]
 pub use names::window::Window;
+#[doc(hidden)]
+pub use snapshots::NamedSnapshot;
 pub use snapshots::{Resolve, Snapshot, SnapshotFolder, is_on_ceph};
 #[doc(hidden)]
 pub use sys::storage_calls;

@@ -2,6 +2,7 @@
 
 mod ceph;
 mod folder;
+mod named;
 mod time;
 
 use std::collections::BTreeSet;
@@ -28,6 +29,7 @@ use crate::sys::{self, FileType, Mode, OFlags, lgetxattr, openat};
 use crate::volume::{Volume, open_root};
 
 pub use self::folder::SnapshotFolder;
+pub use self::named::NamedSnapshot;
 
 /// How long a list of snapshots serves for opens. Explorer opens a file once in each of them.
 const LISTED_FOR: Duration = Duration::from_secs(2);
@@ -208,6 +210,11 @@ impl Volume {
 }
 
 impl Snapshot {
+    /// CephFS lists the snapshots of the folders above with a leading `_`.
+    fn is_inherited(&self) -> bool {
+        self.name.as_bytes().starts_with(b"_")
+    }
+
     fn open(&self, folder: &OwnedFd) -> Result<OwnedFd> {
         open_below(folder, &Path::new(&self.name).join(&self.inside))
             .map_err(|error| if error == Error::NotDirectory { Error::NotFound } else { error })
@@ -226,8 +233,13 @@ fn list(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<Vec<Snapshot
     list_and_count(folder, named).map(|(all, _)| all)
 }
 
-/// Also returns the number of snapshots that the node's user may not read.
-fn list_and_count(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<(Vec<Snapshot>, usize)> {
+/// The snapshot that an entry of a folder of snapshots is. None for any other entry.
+fn of_entry(folder: &OwnedFd, named: Option<&SnapshotFolder>, name: &OsStr) -> Result<Option<Snapshot>> {
+    named.map_or_else(|| of_ceph(folder, name), |named| named.snapshot(folder, name))
+}
+
+/// The snapshots in a folder with their true times, and the number of unreadable ones.
+fn read_entries(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<(Vec<Snapshot>, usize)> {
     let (mut all, mut unreadable) = (Vec::new(), 0);
     for entry in sys::list(folder)?.take(SNAPSHOTS_MAX) {
         let entry = entry?;
@@ -235,7 +247,7 @@ fn list_and_count(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<(V
         if name == "." || name == ".." || !matches!(entry.file_type(), FileType::Directory | FileType::Unknown) {
             continue;
         }
-        match named.map_or_else(|| of_ceph(folder, name), |named| named.snapshot(folder, name)) {
+        match of_entry(folder, named, name) {
             // It was removed meanwhile.
             Err(Error::NotFound) => {}
             Err(Error::AccessDenied) => {
@@ -245,9 +257,14 @@ fn list_and_count(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<(V
             snapshot => all.extend(snapshot?),
         }
     }
-    // CephFS lists the snapshots of the folders above with a leading `_`. They go first, so that
-    // they get the seconds that they have up there.
-    let is_inherited = |snapshot: &Snapshot| named.is_none() && snapshot.name.as_bytes().starts_with(b"_");
+    Ok((all, unreadable))
+}
+
+/// Like [`list`]. Also returns the number of snapshots that the node's user may not read.
+fn list_and_count(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<(Vec<Snapshot>, usize)> {
+    let (all, unreadable) = read_entries(folder, named)?;
+    // Inherited snapshots go first, so that they get the seconds that they have further up.
+    let is_inherited = |snapshot: &Snapshot| named.is_none() && snapshot.is_inherited();
     let (mut all, mut own): (Vec<_>, Vec<_>) = all.into_iter().partition(is_inherited);
     let mut taken = BTreeSet::new();
     spread(&mut all, &mut taken);

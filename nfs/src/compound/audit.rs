@@ -5,7 +5,6 @@ use files::{Audited, Fault, Name, Share, ShareSpec};
 
 use super::Compound;
 use crate::decode::{OnFile, Operation, Place};
-use crate::handle::FileHandle;
 use crate::op::Op;
 use crate::status::Status;
 
@@ -36,10 +35,10 @@ impl Asked {
 /// The path of a file, or of its entry. A file that the node has not looked up is named by its id.
 fn path_of(file: Option<&super::Current>, name: Option<&Bytes>) -> String {
     let name = name.and_then(|name| Name::exact(name).ok());
-    match (file.and_then(|file| file.inode.as_ref()), file.map(|file| file.handle)) {
+    match (file.and_then(|file| file.inode.as_ref()), file.and_then(|file| file.handle.file())) {
         (Some(inode), _) => name.iter().fold(inode.path_in_share(), |path, name| path.join(name)).to_string(),
-        (None, Some(FileHandle::File { id, .. })) => format!("<{id}>"),
-        (None, _) => String::new(),
+        (None, Some(id)) => format!("<{id}>"),
+        (None, None) => String::new(),
     }
 }
 

@@ -40,7 +40,8 @@ impl Compound {
             self.client()?.states.lock().check_lost(id)?;
             return self.open_under(caller, &inode, id, access).await;
         }
-        if !id.is_anonymous() {
+        let is_stateless = id.is_anonymous() || id.is_of_version() && self.is_at_version();
+        if !is_stateless {
             let key = self.client()?.states.lock().check(id, &inode.key())?;
             if let Some(open) = self.open_of(&inode, &key, access)? {
                 return self.check_opener_or_rights(caller, &inode, &key, access).await.map(|()| open);

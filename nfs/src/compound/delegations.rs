@@ -42,6 +42,7 @@ impl Compound {
         // Most new files are written once, so the return of a delegation would cost more than it saves.
         let is_useful = open.claim == Claim::Plain && (want != 0 || !open.create.as_ref().is_some_and(|how| how.guarded));
         let is_allowed = config.nfs_delegations
+            && !self.is_at_version()
             && !self.life.service.has_expiring_custody(&config)
             && !self.life.contexts.has_ending_ticket(session.client.address());
         if !(is_wanted && is_useful && is_allowed && self.life.service.has_delegations() && session.back.is_up()) {
@@ -122,7 +123,7 @@ impl Compound {
     pub(super) async fn recall_writers(&self, files: &[Option<InodeAttributes>], wanted: u128) -> Result<bool> {
         let export = self.current.as_ref().and_then(|current| current.export.as_ref());
         let config = export.map(|export| export.share.config());
-        let Some(config) = config.filter(|_| wanted & OF_WRITES != 0) else { return Ok(false) };
+        let Some(config) = config.filter(|_| wanted & OF_WRITES != 0 && !self.is_at_version()) else { return Ok(false) };
         let (client, regular) = (self.client()?, files.iter().flatten().filter(|file| file.file_type == FileType::File));
         let mut keys: Vec<FileKey> = regular.map(|file| FileKey { volume: config.volume, file: file.id, stream: None }).collect();
         {

@@ -118,6 +118,12 @@ impl Compound {
         let space = if wanted & SPACE == 0 { None } else { Some(folder.space(caller).await?) };
         let inodes = if wanted & INODES == 0 { [0; 3] } else { folder.inode_counts(caller).await? };
         let (listed, with_handles) = (|| names.iter().map(|(_, name)| name.clone()).collect(), wanted & FILE_HANDLE != 0);
+        if self.is_at_version() {
+            let (share, lease_time) = (folder.share.config().share.get(), self.life.announced_lease());
+            let source = |(id, file)| Source { space, inodes, ..Source::new(FileHandle::Version { share, id }, file, lease_time) };
+            let versions = Box::pin(folder.list_versions(caller, listed())).await.map_err(stale)?;
+            return Ok(versions.into_iter().map(|version| version.map(source)).collect());
+        }
         let mut files = folder.list(caller, listed(), with_handles).await?;
         if self.recall_writers(&files, wanted).await? {
             files = folder.list(caller, listed(), with_handles).await?;

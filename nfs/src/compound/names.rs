@@ -20,6 +20,12 @@ pub(super) async fn change_of(caller: &mut Caller<'_>, folder: &Inode) -> Result
     Ok(change(folder.attributes(caller).await.map_err(stale)?.stat.changed))
 }
 
+/// The status for a name that a client could not remove or rename.
+async fn refusal(caller: &mut Caller<'_>, folder: &Inode, name: &Name, status: Status) -> Result<Status> {
+    let is_snapshot_list = status == Status::NOENT && folder.snapshot_list(caller, name).await?.is_some();
+    Ok(if is_snapshot_list { Status::ROFS } else { status })
+}
+
 impl Compound {
     /// Appends a change_info4. It is not atomic, because other nodes may have changed the folder meanwhile.
     pub(super) fn tell_change(&mut self, before: u64) {
@@ -89,8 +95,11 @@ impl Compound {
     pub(super) async fn remove(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         let folder = self.folder(caller).await.map_err(not_folder)?;
         let before = change_of(caller, &folder).await?;
-        if let Err(error) = folder.remove_name(caller, &name_of(name)?).await {
-            self.unless_repeated(error.into(), Status::NOENT).await?;
+        let name = name_of(name)?;
+        if let Err(error) = folder.remove_name(caller, &name).await
+            && let Err(status) = self.unless_repeated(error.into(), Status::NOENT).await
+        {
+            return Err(refusal(caller, &folder, &name, status).await?);
         }
         self.tell_change(before);
         Ok(())
@@ -133,7 +142,10 @@ impl Compound {
         let (old, new, before) = (name_of(old)?, name_of(new)?, [change_of(caller, &from).await?, change_of(caller, &to).await?]);
         let has_changed = match from.rename_name(caller, &old, (&to, &new)).await {
             Ok(has_changed) => has_changed,
-            Err(error) => self.unless_repeated(error.into(), Status::NOENT).await.map(|()| true)?,
+            Err(error) => match self.unless_repeated(error.into(), Status::NOENT).await {
+                Ok(()) => true,
+                Err(status) => return Err(refusal(caller, &from, &old, status).await?),
+            },
         };
         for before in before {
             self.out.flag(false).u64(before).u64(if has_changed { fresh_change() } else { before });

@@ -103,7 +103,8 @@ impl Compound {
                     Err(Error::File(FileError::NotFound)) => return Ok(false),
                     recorded => recorded?,
                 },
-                (None, None) => return Err(Status::NOENT),
+                // Linux would cache NOENT, and then no longer find `.snapshot`.
+                (None, None) => return Err(folder.snapshot_list(caller, &name).await?.map_or(Status::NOENT, |_| Status::ISDIR)),
                 (found, Some(how)) => {
                     before = Some(change_of(caller, &folder).await?);
                     let initial_mode = folder.mode_for_new(caller, FileType::File, new.mode, how.attributes.umask()).await?;
@@ -210,7 +211,7 @@ impl Compound {
     }
 
     /// Appends the results behind the stateid. `before` is the folder's former change attribute. `set` limits the attributes that count as set.
-    fn tell_opened(&mut self, asked: &decode::Open, (before, set): (Option<u64>, u128)) -> Result<()> {
+    pub(super) fn tell_opened(&mut self, asked: &decode::Open, (before, set): (Option<u64>, u128)) -> Result<()> {
         let flags = POSIX_LOCKS | if self.calls_back_for_locks() { MAY_NOTIFY_LOCK } else { 0 };
         self.out.flag(false).u64(before.unwrap_or(0)).u64(before.map_or(0, |_| fresh_change()));
         self.out.u32(flags).bitmap(asked.create.as_ref().map_or(0, |how| how.attributes.mask & set));
@@ -310,7 +311,9 @@ impl Compound {
         self.out.count(ids.len());
         for id in ids {
             let checked = states.check_lost(*id).and_then(|()| {
-                if id.is_of_delegation() {
+                if id.is_of_version() {
+                    Ok(())
+                } else if id.is_of_delegation() {
                     states.delegations.check(*id, None).map(drop)
                 } else {
                     states.file_of(*id).and_then(|file| states.check(*id, &file)).map(drop)
@@ -323,7 +326,7 @@ impl Compound {
 
     pub(super) async fn free_state(&mut self, id: StateId) -> Result<()> {
         let (client, id) = (self.client()?, self.meant(id, false)?);
-        if client.states.lock().lost.remove(&id.other).is_some() {
+        if id.is_of_version() || client.states.lock().lost.remove(&id.other).is_some() {
             return Ok(());
         }
         if id.is_of_delegation() {

@@ -76,7 +76,7 @@ impl Compound {
             Place::Put(bytes) => {
                 let handle = FileHandle::decode(&bytes)?;
                 self.current = Some(Current { handle, ..ROOT });
-                if let FileHandle::File { share, .. } = handle {
+                if let Some(share) = handle.share() {
                     self.enter_share(share).await?;
                 }
             }
@@ -141,15 +141,14 @@ impl Compound {
 
     /// The current file's key in the table.
     pub(super) fn key(&mut self) -> Result<FileKey> {
-        let Current { handle: FileHandle::File { id, .. }, export: Some(export), .. } = self.current()? else {
-            return Err(Status::ISDIR);
-        };
-        Ok(FileKey { volume: export.share.config().volume, file: *id, stream: None })
+        let current = self.current()?;
+        let (file, export) = current.handle.file().zip(current.export.as_ref()).ok_or(Status::ISDIR)?;
+        Ok(FileKey { volume: export.share.config().volume, file, stream: None })
     }
 
     /// The current file. Nothing can be changed in the folder of all shares.
     pub(super) async fn inode(&mut self, caller: &mut Caller<'_>) -> Result<Inode> {
-        let Current { export, inode, .. } = self.current()?.clone();
+        let Current { handle, export, inode, .. } = self.current()?.clone();
         if let Some(inode) = inode {
             return self.delegated(inode);
         }
@@ -162,9 +161,10 @@ impl Compound {
             let mut parts = states.of_file(&key).flat_map(|(_, state)| &state.parts).chain(delegated);
             parts.find_map(|part| part.open.as_ref()?.inode_in(&share))
         };
-        let inode = match of_open {
-            Some(inode) => inode,
-            None => share.inode(caller, key.file).await.map_err(stale)?,
+        let inode = match (handle, of_open) {
+            (FileHandle::Version { id, .. }, _) => Box::pin(share.version_inode(caller, id)).await.map_err(stale)?,
+            (_, Some(inode)) => inode,
+            (_, None) => share.inode(caller, key.file).await.map_err(stale)?,
         };
         self.current()?.inode = Some(inode.clone());
         self.delegated(inode)
@@ -188,7 +188,8 @@ impl Compound {
 
     /// Makes a file of the current share the current one.
     pub(super) fn enter(&mut self, inode: Inode) -> Result<()> {
-        let (current, handle) = (self.current()?, FileHandle::File { share: inode.share.config().share.get(), id: inode.id() });
+        let (current, share) = (self.current()?, inode.share.config().share.get());
+        let handle = inode.version_id().map_or(FileHandle::File { share, id: inode.id() }, |id| FileHandle::Version { share, id });
         (current.handle, current.inode, current.state) = (handle, Some(inode), None);
         Ok(())
     }
@@ -202,7 +203,11 @@ impl Compound {
 
     pub(super) async fn lookup(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         if self.current()?.handle != FileHandle::Root {
-            let found = self.folder(caller).await?.lookup(caller, name_of(name)?).await?;
+            let (folder, name) = (self.folder(caller).await?, name_of(name)?);
+            let found = match folder.lookup(caller, name.clone()).await {
+                Err(Error::File(FileError::NotFound)) => folder.snapshot_list(caller, &name).await?.ok_or(Status::NOENT)?,
+                found => found?,
+            };
             return self.enter(found);
         }
         let config = self.share_named(name)?;
@@ -249,7 +254,7 @@ impl Compound {
     pub(super) async fn source(&mut self, caller: &mut Caller<'_>, wanted: u128) -> Result<Source> {
         let (handle, lease_time) = (self.current()?.handle, self.life.announced_lease());
         Status::INVAL.when(wanted & WRITE_ONLY != 0)?;
-        let FileHandle::File { share, .. } = handle else { return Ok(Source::new(handle, of_root(), lease_time)) };
+        let Some(share) = handle.share() else { return Ok(Source::new(handle, of_root(), lease_time)) };
         let mut source = Source::new(handle, self.attributes(caller, share).await?, lease_time);
         if self.recall_writers(&[Some(source.file)], wanted).await? {
             // The inode may have kept the attributes from its lookup.

@@ -12,6 +12,7 @@ use crate::gss::{Context, DATA, DESTROY, KRB5, KRB5I, KRB5P, RPCSEC_GSS};
 use crate::numbers::{BOTH, FILE_SYNC, Op, READ, Status, WRITE, attr};
 use crate::ops::{ANONYMOUS, close, exclusive, link, lookup, mkdir, mode, op, open, put, read, remove, rename, set, write};
 use crate::stage::{LEASE_TIME, OTHER, SHARE, Stage, until};
+use crate::versions::{take, walk, with_copies};
 use crate::xdr::{Reader, Xdr, xdr};
 
 /// The replies with RPCSEC_GSS_CREDPROBLEM and RPCSEC_GSS_CTXPROBLEM, behind the xid.
@@ -266,6 +267,25 @@ fn a_handle_does_not_lead_into_the_home_of_another_user() {
     assert_eq!(client.on(&home, lookup("missing")).status, Status::Access);
     for operation in [read(made.state, 0, 1), read(ANONYMOUS, 0, 1), op(Op::GetAttr).bitmap(&[attr::SIZE])] {
         assert_eq!(client.on(&made.file, operation).status, Status::Access);
+    }
+}
+
+#[test]
+fn only_its_user_reaches_the_previous_versions_of_a_home() {
+    let stage = Stage::in_domain(|share| {
+        (share.nfs_security, share.top) = (NfsSecurity::Krb5, vec!["%U".into()]);
+        with_copies(share);
+    });
+    std::fs::create_dir(stage.path("alice")).unwrap();
+    stage.put("alice/file", "old");
+    take(&stage, "one");
+    let mut client = workstation(&stage, TERMS);
+    let [home, list, file] = ["alice", "alice/.snapshot", "alice/.snapshot/one/file"].map(|path| walk(&mut client, path));
+    assert_eq!(client.content(&file), b"old");
+    assert_eq!(client.at_top(lookup(".snapshot")).status, Status::NoEnt);
+    client.act_as("bob", KRB5P);
+    for (handle, operation) in [(&home, lookup(".snapshot")), (&list, lookup("one")), (&file, read(ANONYMOUS, 0, 1))] {
+        assert_eq!(client.on(handle, operation).status, Status::Access);
     }
 }
 

@@ -23,3 +23,4 @@ mod opens;
 mod records;
 mod sessions;
 mod two_nodes;
+mod versions;

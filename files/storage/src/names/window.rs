@@ -29,6 +29,16 @@ pub struct Window<T> {
     pub(super) reserved: Vec<Reservation>,
 }
 
+impl<T: Ord> Window<T> {
+    /// The first of the entries that `select` makes of names that no folder of the host has.
+    #[doc(hidden)]
+    pub fn of_names<'a>(names: impl Iterator<Item = &'a Name>, select: impl Fn(&Name) -> Option<T>) -> Window<T> {
+        let mut window = WindowBuilder::new(usize::MAX);
+        names.filter_map(|name| Some((name, select(name)?))).for_each(|(name, entry)| window.add(name, entry));
+        window.finish()
+    }
+}
+
 /// Collects the entries of a [`Window`].
 pub(super) struct WindowBuilder<T> {
     entries_max: usize,

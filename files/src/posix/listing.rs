@@ -1,0 +1,70 @@
+//! Lists a folder: first the names, and then the attributes of the names that fit into a reply.
+
+use identity::Token;
+use storage::Window;
+
+use super::{Entry, Inode, InodeAttributes};
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::share::Cost;
+use crate::terms::{AccessMask, FileError, Name};
+
+impl Inode {
+    /// The names in this folder, in no order.
+    pub async fn names(&self, caller: &mut Caller<'_>) -> Result<Vec<Name>> {
+        self.require(caller, AccessMask::READ_DATA).await?;
+        let turn = caller.listing_turn(&self.share).await?;
+        turn.run(self.run(caller, Cost::Long, |folder, _| Ok(folder.handle()?.entry_names()?))).await
+    }
+
+    /// The entries that `select` makes of this folder's names: the first in sort order, as many as
+    /// fit in memory.
+    #[doc(hidden)]
+    pub async fn window<T: Ord + Send + 'static>(
+        &self,
+        caller: &mut Caller<'_>,
+        select: impl Fn(&Name) -> Option<T> + Send + 'static,
+    ) -> Result<Window<T>> {
+        self.require(caller, AccessMask::READ_DATA).await?;
+        let turn = caller.listing_turn(&self.share).await?;
+        let read = move |folder: &Inode, _: &Token| match &folder.version {
+            Some(place) if place.is_list() => Ok(place.snapshot_window(select)?),
+            Some(_) | None => Ok(folder.handle()?.window(select)?),
+        };
+        turn.run(self.run(caller, Cost::Long, read)).await
+    }
+
+    /// The attributes of these entries. Each is none if it has gone or is hidden. With `by_id` the client can find them by their ids afterwards.
+    pub async fn list(&self, caller: &mut Caller<'_>, names: Vec<Name>, by_id: bool) -> Result<Vec<Option<InodeAttributes>>> {
+        self.require(caller, AccessMask::READ_DATA).await?;
+        let turn = caller.listing_turn(&self.share).await?;
+        let listed = self.run(caller, Cost::Long, move |folder, token| {
+            let look = |name: &Name| {
+                let entry = Inode::of(&folder.share, folder.handle()?.entry(name)?)?;
+                if entry.is_unlisted_for(token)? {
+                    return Err(FileError::NotFound);
+                }
+                match &entry.entry {
+                    Entry::File(handle) if by_id => handle.note_place()?,
+                    Entry::Special(link) if by_id => folder.share.volume.record_special(link)?,
+                    Entry::File(_) | Entry::Special(_) => {}
+                }
+                entry.attributes_now()
+            };
+            let shown = |name: &Name| match look(name) {
+                Err(FileError::NotFound | FileError::AccessDenied) => Ok(None),
+                found => Ok(Some(found?)),
+            };
+            let listed = folder.share.volume.side_by_side(&names, shown);
+            folder.share.volume.save_places()?;
+            listed.into_iter().collect()
+        });
+        turn.run(listed).await
+    }
+
+    /// True if listings hide this entry from a user. The call blocks.
+    pub(super) fn is_unlisted_for(&self, token: &Token) -> storage::Result<bool> {
+        Ok(self.is_hidden_in_bin(token)?
+            || self.share.config().hide_unreadable && !self.allowed(token)?.contains(AccessMask::READ_DATA))
+    }
+}
