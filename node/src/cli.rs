@@ -133,7 +133,7 @@ pub(crate) enum Verb {
     /// List the nodes, drain one before you stop it, or resume it
     #[command(subcommand)]
     Node(Node),
-    /// Try the fence that keeps a lost machine from the storage, or confirm one by hand
+    /// Set up or try the fence that keeps a lost machine from the storage, or confirm one by hand
     #[command(subcommand)]
     Fence(Fence),
     /// Check the next step of a rolling upgrade

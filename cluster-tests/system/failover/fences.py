@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from harness import mounts
-from harness.host import PATIENCE, equal, logged, run, until
+from harness.host import PATIENCE, equal, has, logged, run, until
 from harness.machines import NODES, ip, on
 from harness.options import OPTIONS, require_known
 from harness.raw_smb import Returning
@@ -66,8 +66,19 @@ def stalled_mount_is_evicted_when_all_nodes_hang(lab: Lab) -> None:
     equal((writers.damaged(), [node for node in NODES if "has asked for its fence" in lab.log(node)[before[node] :]]), ([], [2]))
 
 
+def set_up_key(lab: Lab) -> None:
+    """The harness' Ceph asks for no key, so the nodes could evict without this one."""
+    keyring = lab.own / "fence.keyring"
+    for _ in range(2):
+        has(run(lab.program, "fence", "setup", "--write-to", keyring, "--owner", "root"), "works for CephFS 'shared'", "each other node")
+        has(keyring.read_text(), run("ceph", "auth", "get-key", "client.tenure-fence"))
+    equal(stat.S_IMODE(keyring.stat().st_mode), 0o600)
+    has(run("ceph", "auth", "get", "client.tenure-fence"), 'mds = "allow *"', "blocklistop=rm")
+
+
 def check_ceph_evicts_a_lost_mount_and_the_node_comes_back() -> None:
     with Lab(STORAGES["ceph"]) as lab:
+        set_up_key(lab)
         lab.serve([SHARE])
         lab.await_fences("Ceph evicts client.")
         for fault in (fault for fault in LOSSES if fault in (OPTIONS.faults or LOSSES)):

@@ -6,9 +6,9 @@ from functools import partial
 
 from harness import mounts
 from harness.client import CREATE, OK, READ, Client, status
-from harness.cluster import WORKS
+from harness.cluster import NETWORK, WORKS
 from harness.guest import booted
-from harness.host import each, equal, until
+from harness.host import each, equal, has, until
 from harness.kinds import mounted
 from harness.machines import NODES
 
@@ -48,12 +48,14 @@ def check_snapshots_and_quotas() -> None:
         cached_writes_are_in_it(cluster, linux, "plain")
 
     def of_a_folder(name: str, folder: str) -> None:
-        client = share(name)
+        client = share(name, NETWORK)
         client.mkdir("sub")
         client.put(r"sub\file", b"old")
         (points[0] / folder / ".snap" / name).mkdir()
         client.put(r"sub\file", b"new")
         equal(old(client, r"sub\file", labels(client, r"sub\file")[0]), b"old")
+        point = linux.mount(f"10.0.0.1:/{name}")
+        equal(linux.run(f"cat {point}/sub/.snapshot/*{name}*/file"), "old")
 
     def a_schedule_keeps_its_number() -> None:
         seen: set[str] = set()
@@ -104,7 +106,7 @@ def check_snapshots_and_quotas() -> None:
     def a_subvolume_takes_them_at_its_top() -> None:
         (inner := points[0] / "subvolume/data").mkdir(parents=True)
         os.setxattr(inner.parent, "ceph.dir.subvolume", b"1")
-        cluster.do("share", "add", "sub", "--path", cluster.root / "subvolume/data")
+        has(cluster.do("share", "add", "sub", "--path", cluster.root / "subvolume/data"), "no fence protects 'sub'", "tenure fence setup")
         until("all nodes serve the share", lambda: all(WORKS in cluster.smbclient("sub", node=node) for node in NODES))
         client = cluster.connect(2, "sub")
         seen: set[str] = set()

@@ -1,5 +1,8 @@
 //! `tenure fence`.
 
+mod new_share;
+mod setup;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -8,6 +11,8 @@ use rpc::proto::v1 as pb;
 use tenure_sdk::Admin;
 use tokio::time::{Instant, sleep};
 
+pub(crate) use self::new_share::add_share;
+use self::setup::FenceSetup;
 use super::consent::{Consent, confirmed};
 use super::member::Done;
 use super::remote::Remote;
@@ -25,6 +30,8 @@ const ASK_EVERY: Duration = Duration::from_millis(200);
 /// The subcommands of `tenure fence`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Fence {
+    /// Give this machine's node the Ceph key that a fence on CephFS needs; run it as root on each node
+    Setup(FenceSetup),
     /// Fence a node now, as the leader would if it were lost; its clients move to other nodes
     Test(FenceOne),
     /// Say that a machine is off although its fence has failed, so that its files pass to other nodes
@@ -45,16 +52,17 @@ pub(crate) struct FenceOne {
 
 /// `tenure fence`.
 pub(crate) async fn run(verb: &Fence) -> Result<(), Failure> {
-    let (Fence::Test(asked) | Fence::Confirm(asked)) = verb;
+    let asked = match verb {
+        Fence::Setup(asked) => return setup::run(asked).await,
+        Fence::Test(asked) | Fence::Confirm(asked) => asked,
+    };
     let cluster = super::remote::cluster(&asked.remote)?;
     let (_, addresses) = nodes::members(&cluster).await.map_err(Failure::unanswered)?;
     if !addresses.contains_key(&asked.node.0.get()) {
         return Err(Failure::Refused(format!("{} is not a member", asked.node)));
     }
-    let done = match verb {
-        Fence::Test(_) => test(&cluster, &addresses, asked).await?,
-        Fence::Confirm(_) => confirm(&cluster, asked).await?,
-    };
+    let done =
+        if matches!(verb, Fence::Test(_)) { test(&cluster, &addresses, asked).await? } else { confirm(&cluster, asked).await? };
     print(&done, asked.remote.output)
 }
 

@@ -6,11 +6,10 @@ mod snapshot;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use rpc::proto::v1::change_catalog_request::Change;
 use tenure_catalog::Kind;
 
 use self::avahi::ShareAvahi;
-use super::catalog::{RecordAdd, RecordChange, RecordOne, RecordSet, change_and_print, record, records, remove, set, setting};
+use super::catalog::{RecordAdd, RecordChange, RecordOne, RecordSet, record, records, remove, set, setting};
 use super::remote::Remote;
 use crate::exit::Failure;
 
@@ -58,7 +57,7 @@ pub(crate) async fn run(verb: Share) -> Result<(), Failure> {
                     "name the share's folder, as in: tenure share add projects --path /srv/projects".to_owned(),
                 ));
             }
-            change_and_print(Change::Add(record(Kind::Share, &named.name, settings)), &named.how, false).await
+            super::fence::add_share(record(Kind::Share, &named.name, settings), &named.how).await
         }
         Share::Set(asked) => set(Kind::Share, &asked.record.name, asked.settings, &asked.record.how).await,
         Share::Remove(asked) => remove(Kind::Share, &asked.name, &asked.how).await,

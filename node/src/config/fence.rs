@@ -35,6 +35,10 @@ impl Default for FenceCommands {
 }
 
 impl FenceCommands {
+    /// The two reasons for a missing fence that pass by themselves. `share add` waits for their end.
+    pub(crate) const UNDECLARED: &str = "the node has not told the cluster of its mount yet";
+    pub(crate) const SEARCHING: &str = "the node has not found its mount's session in Ceph yet";
+
     /// The commands as the documents show them.
     pub(super) fn example() -> FenceCommands {
         let command = ["/usr/sbin/fence_ipmilan", "--ip={target}", "--action=reboot"].map(str::to_owned).into();

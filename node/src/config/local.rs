@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use super::{ConfigError, read};
+use super::{ConfigError, FenceCommands, read};
 
 /// The configuration of the packaged service.
 pub(crate) const DEFAULT_FILE: &str = "/etc/tenure/tenure.toml";
@@ -20,6 +20,7 @@ pub(crate) struct LocalNode {
     pub(crate) tls: Option<PathBuf>,
     /// Its file of users.
     pub(crate) users: Option<PathBuf>,
+    pub(crate) fence: FenceCommands,
     /// The file names a cluster, unlike the one that the package installs.
     pub(crate) is_configured: bool,
     /// The first fault of the file.
@@ -34,7 +35,15 @@ impl LocalNode {
             Ok(_) | Err(_) => place.to_string(),
         });
         let (users, is_configured) = (file.smb.and_then(|smb| smb.users), file.cluster.is_some());
-        LocalNode { endpoint, data: file.data, tls: file.tls, users, is_configured, fault: faults.into_iter().next() }
+        LocalNode {
+            endpoint,
+            data: file.data,
+            tls: file.tls,
+            users,
+            fence: file.fence,
+            is_configured,
+            fault: faults.into_iter().next(),
+        }
     }
 
     /// The node whose configuration is in `TENURE_CONFIG`, or in the default place.

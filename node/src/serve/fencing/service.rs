@@ -18,6 +18,7 @@ use tonic::{Request, Response, Status};
 
 use super::mounts::Mounts;
 use super::{FenceNode, Table, UNFENCED_WAIT_MAX, millis, reach};
+use crate::config::FenceCommands;
 
 /// Files that an answer names. With more, the leader keeps all in quarantine.
 const FILES_NAMED_MAX: usize = 1024;
@@ -74,7 +75,7 @@ impl FenceNode {
         let how = match (storage, declared) {
             (Storage::Local, _) => return None,
             (_, None) if !self.has_rule_level() => format!("the cluster does not follow rule level {FENCING_SINCE} yet"),
-            (_, None) => "the node has not told the cluster of its mount yet".to_owned(),
+            (_, None) => FenceCommands::UNDECLARED.to_owned(),
             (Storage::Ceph(mount), Some(mounts)) if mounts.session_of(mount).is_some() => {
                 protected = true;
                 if let Some(problem) = self.ceph.problems.lock().get(&mount.client) {
@@ -89,8 +90,10 @@ impl FenceNode {
                 format!("the leader runs {}", self.commands.command.first().map_or("its command", String::as_str))
             }
             (Storage::Ceph(mount), Some(_)) => match self.ceph.problems.lock().get(&mount.client) {
-                Some(problem) => format!("the node cannot evict its mount of CephFS: {problem}"),
-                None => "the node has not found its mount's session in Ceph yet".to_owned(),
+                Some(problem) => {
+                    format!("the node cannot evict its mount of CephFS, so run tenure fence setup there as root: {problem}")
+                }
+                None => FenceCommands::SEARCHING.to_owned(),
             },
             (Storage::Gluster(_) | Storage::Other, Some(_)) => {
                 self.commands.command_for(self.coordinator.node()).err().unwrap_or_default()
