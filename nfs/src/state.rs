@@ -5,7 +5,7 @@
 //! | of an open | 0, the client's boot (2), the hash of the owner (4), a random number (4), 0. The table keeps them in the open's name |
 //! | of locks | 1, the hash of the owner (7), the hash of the file (4). The table keeps the first hash as the lock's owner |
 //! | of a delegation | 2, the client's boot (2), a random number (8), 0. The table keeps all but the first in the name of its open |
-//! | of a previous version | 3, a random number (11). Neither the table nor the node keeps anything |
+//! | of a previous version | 3, a random number (11). The server keeps nothing |
 //!
 //! The table does not keep sequence numbers. After a failover the node takes the one that the client sends.
 

@@ -34,7 +34,8 @@ impl Inode {
         turn.run(self.run(caller, Cost::Long, read)).await
     }
 
-    /// The attributes of these entries. Each is none if it has gone or is hidden. With `by_id` the client can find them by their ids afterwards.
+    /// The attributes of these entries. Each is none if it has gone or is hidden. With `by_id`
+    /// the client can find them by their ids afterwards.
     pub async fn list(&self, caller: &mut Caller<'_>, names: Vec<Name>, by_id: bool) -> Result<Vec<Option<InodeAttributes>>> {
         self.require(caller, AccessMask::READ_DATA).await?;
         let turn = caller.listing_turn(&self.share).await?;

@@ -176,7 +176,7 @@ impl VersionPlace {
 }
 
 impl Share {
-    /// The previous version with this id. Fails with [`FileError::NotFound`] if the snapshot is gone.
+    /// The previous version with this id. [`FileError::NotFound`] if the snapshot is gone.
     #[doc(hidden)]
     pub async fn version_inode(self: &Arc<Self>, caller: &mut Caller<'_>, id: VersionId) -> Result<Inode> {
         caller.enter(self)?;
@@ -189,7 +189,7 @@ impl Share {
             if id.snapshot == 0 {
                 return Ok(list.inode());
             }
-            let path = known.map_or_else(|| list.search(&id), Ok)?;
+            let path = known.map_or_else(|| list.search(&token, &id), Ok)?;
             // After a rename of the live folder, the same names lead to another file's version.
             if list.id_of(&path)? != id {
                 return Err(FileError::NotFound.into());

@@ -19,7 +19,7 @@ use crate::status::{Result, Status};
 const OF_VERSION: u8 = 3;
 
 impl StateId {
-    /// Each stateid is new, because the server could not continue the sequence numbers of an old one.
+    /// Each stateid is new, because the server does not know the sequence numbers of old ones.
     fn of_version() -> StateId {
         let mut other: Other = rand::random();
         other[0] = OF_VERSION;

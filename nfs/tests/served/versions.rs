@@ -140,6 +140,11 @@ fn a_user_needs_the_rights_of_then_and_of_today() {
             assert_eq!(statuses, may_read.map(|may| if may { Status::Ok } else { Status::Access }), "{way}, {bits:o}");
         }
     }
+    // A handle for a name that never was must not tell that apart from a name in a closed folder.
+    owner.on(&folder, set(ANONYMOUS, &mode(0o700))).ok();
+    let mut made_up = walk(&mut owner, ".snapshot/one/d/public");
+    *made_up.last_mut().unwrap() ^= 1;
+    assert_eq!([owner, other].map(|mut client| client.on(&made_up, read(ANONYMOUS, 0, 1)).status), [Status::Stale, Status::Access]);
 }
 
 #[test]

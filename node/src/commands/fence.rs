@@ -30,7 +30,7 @@ const ASK_EVERY: Duration = Duration::from_millis(200);
 /// The subcommands of `tenure fence`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Fence {
-    /// Give this machine's node the Ceph key that a fence on CephFS needs; run it as root on each node
+    /// Give this node the Ceph key that a fence on CephFS needs; run it as root on each node
     Setup(FenceSetup),
     /// Fence a node now, as the leader would if it were lost; its clients move to other nodes
     Test(FenceOne),

@@ -71,7 +71,7 @@ impl VersionId {
         self.hints.chunks_exact(self.bytes_per_hint()).nth(level).unwrap_or_default()
     }
 
-    /// The id that clients see. No live file has that id, so programs tell a file from its versions.
+    /// The id that clients see. It is not the live file's, or `cp` would refuse to restore.
     pub fn file(&self) -> FileId {
         FileId::from_u128(xxh3_128(&self.encode()))
     }

@@ -3,14 +3,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use identity::Token;
 use lease::{FileId, VolumeId};
 use parking_lot::Mutex;
 use storage::NamedSnapshot;
 
 use super::id::{VersionId, name_hash};
-use super::{SnapshotList, VersionPath, if_shown};
+use super::{SnapshotList, VersionPath};
 use crate::budget::cache_bytes;
-use crate::posix::FileType;
+use crate::posix::{FileType, Inode};
 use crate::terms::FileError;
 
 /// The folders that one search reads. A user can make many names with the same hint.
@@ -54,19 +55,37 @@ impl VersionPaths {
 }
 
 impl SnapshotList {
-    /// Reads the folders that the hints of an id lead to. The call blocks, and checks no right.
-    pub(super) fn search(self: &Arc<Self>, id: &VersionId) -> storage::Result<VersionPath> {
+    /// Opens a folder in which a user may look names up. The call blocks.
+    fn enter(self: &Arc<Self>, token: &Token, path: &VersionPath) -> storage::Result<Inode> {
+        let folder = self.open(path.clone())?;
+        if folder.file_type() != FileType::Folder {
+            return Err(FileError::NotFound);
+        }
+        // The check covers the folders on the way to a name, so any name serves.
+        self.folder.share.check_passing(token, &self.live_path(path).join(&self.name))?;
+        folder.share.check_passing(token, &folder.path().join(&self.name)).map(|()| folder)
+    }
+
+    /// Reads the folders that the hints of an id lead to. The call blocks.
+    ///
+    /// A client can make an id up, so the result must not tell which names a closed folder has.
+    pub(super) fn search(self: &Arc<Self>, token: &Token, id: &VersionId) -> storage::Result<VersionPath> {
         let is_meant = |snapshot: &NamedSnapshot| snapshot.key() == id.snapshot;
         let top = VersionPath::top_of(self.snapshots()?.into_values().find(is_meant))?;
         if id.depth() == 0 {
             return Ok(top);
         }
-        let mut folders = vec![top];
+        let (mut folders, mut failure) = (vec![top], FileError::NotFound);
         for _ in 0..FOLDERS_MAX {
             let Some(path) = folders.pop() else { break };
             let level = path.below.names().len();
-            let Some(folder) = if_shown(self.open(path.clone()))?.filter(|found| found.file_type() == FileType::Folder) else {
-                continue;
+            let folder = match self.enter(token, &path) {
+                Err(FileError::NotFound | FileError::PathNotFound) => continue,
+                Err(FileError::AccessDenied) => {
+                    failure = FileError::AccessDenied;
+                    continue;
+                }
+                folder => folder?,
             };
             let hint = id.hint(level);
             let window =
@@ -82,6 +101,6 @@ impl SnapshotList {
                 return Ok(found);
             }
         }
-        Err(FileError::NotFound)
+        Err(failure)
     }
 }
