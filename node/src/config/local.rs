@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use super::{ConfigError, read};
+use super::{ConfigError, FenceCommands, read};
 
 /// The configuration of the packaged service.
 pub(crate) const DEFAULT_FILE: &str = "/etc/tenure/tenure.toml";
@@ -22,6 +22,7 @@ pub(crate) struct LocalNode {
     pub(crate) tls: Option<PathBuf>,
     /// Its file of users.
     pub(crate) users: Option<PathBuf>,
+    pub(crate) fence: FenceCommands,
     /// The file names a cluster, unlike the one that the package installs.
     pub(crate) is_configured: bool,
     /// The first fault of the file.
@@ -38,7 +39,7 @@ impl LocalNode {
         let (users, is_configured) = (file.smb.and_then(|smb| smb.users), file.cluster.is_some());
         let members = file.members.into_iter().flatten().filter(|(id, _)| Some(*id) != file.node).map(|(_, address)| address);
         let others = members.chain(file.join.into_iter().flatten()).collect();
-        LocalNode { endpoint, others, data: file.data, tls: file.tls, users, is_configured, fault: faults.into_iter().next() }
+        LocalNode { endpoint, others, data: file.data, tls: file.tls, users, fence: file.fence, is_configured, fault: faults.into_iter().next() }
     }
 
     /// The node whose configuration is in `TENURE_CONFIG`, or in the default place.
