@@ -44,7 +44,7 @@ impl Life {
             access: Part::rights(part.access).bits(),
             address: client.address().to_string(),
             node: 0,
-            is_of_nfs: true,
+            is_nfs: true,
         };
         Some(ListedOpen { entry, unnamed: path.is_none().then_some(file) })
     }

@@ -14,6 +14,7 @@ pub(crate) mod sessions;
 pub(crate) mod shares;
 pub(crate) mod survey;
 pub(crate) mod tasks;
+pub(crate) mod unfenced;
 
 use std::time::Duration;
 
@@ -205,7 +206,7 @@ impl ClusterReport {
     }
 
     /// The summary without the problems that have findings of their own.
-    pub(crate) fn majority(&self) -> String {
+    pub(crate) fn quorum_summary(&self) -> String {
         let of_degraded = self.summary.strip_prefix(&format!("{}: ", self.state())).filter(|_| !self.is_healthy());
         of_degraded.unwrap_or(&self.summary).to_owned()
     }
@@ -215,7 +216,8 @@ impl ClusterReport {
         if self.is_healthy() { "Healthy".to_owned() } else { format!("Degraded, {}", self.health.troubles().join(", ")) }
     }
 
-    /// The first line for people. A cluster with shares is described by its shares, and not by Raft.
+    /// The first line for people. A cluster with shares is described by its shares, and not by
+    /// Raft.
     pub(crate) fn headline(&self) -> String {
         let Some(survives) = self.survives_failures.filter(|_| !self.shares.is_empty()) else { return self.summary.clone() };
         let all = count(self.shares.len() as u64, "share");
@@ -240,7 +242,7 @@ impl ClusterReport {
     }
 
     /// Fails if no other node would serve once this one is drained.
-    pub(crate) fn check_drain(&self, node: &str) -> Result<(), Failure> {
+    pub(crate) fn check_drain(&self, node: &str, may_lose_shares: bool) -> Result<(), Failure> {
         let mut others = self.members.iter().filter(|member| member.node != node);
         if self.members.len() == 1 {
             return Ok(());
@@ -251,8 +253,10 @@ impl ClusterReport {
         // A share that no other node lists cannot move, and must not prevent maintenance for good.
         let is_lost = |share: &&ClusterShare| share.served_by == [node] && !share.not_served_by.is_empty();
         match some_of(self.shares.iter().filter(is_lost).map(|share| tenure_catalog::quoted(&share.name))) {
-            none if none.is_empty() => Ok(()),
-            lost => Err(Failure::Refused(format!("{node} is the last node that serves {lost}: tenure doctor says why"))),
+            lost if lost.is_empty() || may_lose_shares => Ok(()),
+            lost => Err(Failure::Refused(format!(
+                "{node} is the last node that serves {lost}: tenure doctor says why, and tenure node drain --force accepts that"
+            ))),
         }
     }
 }

@@ -132,7 +132,7 @@ groups:
   - name: tenure-shares
     rules:
       - alert: TenureDegraded
-        expr: max by (namespace, job) (tenure_degraded) > 0
+        expr: max by (namespace, job) (max_over_time(tenure_degraded[2m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -36,7 +36,7 @@ MEASURE = r"""() => {
 
 def check_an_administrators_day() -> None:
     def look(name: str) -> None:
-        for width in (360, 740, 1200):
+        for width in (360, 740, 1100):
             page.set_viewport_size({"width": width, "height": 700})
             if pictures := os.environ.get("SCREENSHOTS"):
                 page.screenshot(path=Path(pictures, f"{name}-{width}.png"), full_page=True)

@@ -52,7 +52,7 @@ def check_everyday_tasks() -> None:
         assert cluster.json("file", "list", "--limit", "3")["more"]
         cluster.fails("there is no share 'date'", "file", "list", "date")
         cluster.fails("name the user", "session", "end", "--user", " ", "--yes")
-        has(cluster.do("session", "end", "--user", "Alice", "--yes", on=3), "Ended 3 SMB sessions", "closed 1 further file")
+        has(cluster.do("session", "end", "--user", "Alice", "--yes", on=3), "Ended 3 SMB sessions and 1 NFS or durable open")
         equal([status(file.write, b"x") == OK for file in files], [False, False, True])
         assert outcome(nfs.write, "data/n", state) != "OK"
 
@@ -103,6 +103,11 @@ def check_everyday_tasks() -> None:
         cookie = web.cookie
         web.send("/", {"action": "log-off"})
         web.host, web.cookie = cluster.host(1), cookie
+        assert not web.is_logged_on() and web.log_on()
+        equal(web.send("/shares?name=homes&after=u0199"), 200)
+        assert "homes/u0199" not in web.text
+        has(web.text, "homes/u0200", "after=u0399")
+        has(cluster.do("session", "end", "--user", "alice", "--yes"), "1 browser logon")
         assert not web.is_logged_on() and web.log_on()
         cluster.do("user", "disable", "alice")
         cluster.do("user", "enable", "alice")

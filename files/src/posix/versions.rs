@@ -4,6 +4,7 @@
 mod id;
 mod search;
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -35,7 +36,7 @@ struct SnapshotList {
 #[derive(Debug, Clone)]
 struct VersionPath {
     snapshot: Arc<NamedSnapshot>,
-    /// The names behind the snapshot's own.
+    /// The path below `.snapshot/NAME`.
     below: SmbPath,
 }
 
@@ -91,6 +92,18 @@ impl SnapshotList {
 
     fn snapshots(&self) -> storage::Result<BTreeMap<Name, NamedSnapshot>> {
         self.folder.share.volume.named_snapshots(&self.folder.path(), &self.service.shares.resolver())
+    }
+
+    /// The top of the snapshot with this name. `all` keeps the list, if a name has needed it.
+    fn top_named(
+        &self,
+        name: &Name,
+        all: &OnceCell<storage::Result<BTreeMap<Name, NamedSnapshot>>>,
+    ) -> storage::Result<VersionPath> {
+        VersionPath::top_of(match self.folder.share.volume.find_snapshot_quickly(name, &self.service.shares.resolver()) {
+            None => all.get_or_init(|| self.snapshots()).as_ref().map_err(Clone::clone)?.get(name).cloned(),
+            found => found,
+        })
     }
 
     fn id_of(&self, path: &VersionPath) -> storage::Result<VersionId> {
@@ -157,7 +170,7 @@ impl VersionPlace {
     pub(super) fn child(&self, token: &Token, name: &Name) -> storage::Result<Inode> {
         let path = match &self.path {
             Some(path) => path.join(name),
-            None => VersionPath::top_of(self.list.snapshots()?.remove(name))?,
+            None => self.list.top_named(name, &OnceCell::new())?,
         };
         self.list.open_for(token, path)
     }
@@ -238,11 +251,11 @@ impl Inode {
         self.require(caller, AccessMask::READ_DATA).await?;
         let turn = caller.listing_turn(&self.share).await?;
         let listed = self.run(caller, Cost::Long, move |folder, token| {
-            let snapshots = if place.is_list() { place.list.snapshots()? } else { BTreeMap::new() };
+            let snapshots = OnceCell::new();
             let look = |name: &Name| {
                 let entry = match &place.path {
                     Some(path) => place.list.placed(Inode::of(&folder.share, folder.handle()?.entry(name)?)?, path.join(name))?,
-                    None => place.list.open_for(token, VersionPath::top_of(snapshots.get(name).cloned())?)?,
+                    None => place.list.open_for(token, place.list.top_named(name, &snapshots)?)?,
                 };
                 let id = if entry.is_unlisted_for(token)? { None } else { entry.version_id() };
                 Ok((id.ok_or(FileError::NotFound)?, entry.attributes_now()?))

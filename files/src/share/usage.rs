@@ -4,14 +4,30 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use rpc::proto::v1 as pb;
-use storage::{Handle, Kind, Name, Quota, SmbPath};
+use storage::{Handle, Kind, Name, Quota, SmbPath, Volume};
 
 use super::{Concern, Cost, Share, possible_tops, top};
 use crate::rules::{ShareSpec, is_variable};
 
-/// A page ends after so many homes, or after this time on slow storage.
-const HOMES_PER_PAGE: usize = 500;
-const PAGE_WITHIN: Duration = Duration::from_secs(5);
+/// A page ends after so many homes, or after this time. Each page lists all homes, so pages are
+/// large.
+const HOMES_PER_PAGE: u32 = 20_000;
+const PAGE_WITHIN: Duration = Duration::from_secs(30);
+
+/// The quota that the key `size` stands for, if the folder's bytes are counted.
+fn by_key(config: &ShareSpec, counted: Option<u64>) -> Option<Quota> {
+    config.size.zip(counted).map(|(size_bytes, used)| Quota { size_bytes, free_bytes: size_bytes.saturating_sub(used) })
+}
+
+/// The names and paths of the top folders after a home, sorted by name. The call blocks.
+fn homes_after(volume: &Volume, top: &[String], after: &str) -> storage::Result<Vec<(String, SmbPath)>> {
+    let fixed = top.iter().take_while(|name| !is_variable(name)).count();
+    let home_of = |path: &SmbPath| path.names()[fixed..].iter().map(Name::as_str).collect::<Vec<_>>().join("/");
+    let mut homes: Vec<_> = possible_tops(volume, top)?.into_iter().map(|path| (home_of(&path), path)).collect();
+    homes.retain(|(home, _)| after.is_empty() || home.as_str() > after);
+    homes.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+    Ok(homes)
+}
 
 /// One quota with the least size and the least free space of all that bind a folder.
 fn tightest(quotas: impl IntoIterator<Item = Quota>) -> Option<Quota> {
@@ -35,16 +51,14 @@ fn measure(folder: &Handle, config: &ShareSpec) -> storage::Result<pb::FolderUsa
     let smallest = quotas.iter().min_by_key(|quota| quota.size_bytes);
     let used_bytes = counted.or(smallest.map(|quota| quota.size_bytes.saturating_sub(quota.free_bytes)));
     // A home gets a new size as its quota only when its user connects.
-    let by_key =
-        config.size.zip(counted).map(|(size_bytes, used)| Quota { size_bytes, free_bytes: size_bytes.saturating_sub(used) });
-    let (quota, space) = (tightest(quotas.into_iter().chain(by_key)), folder.space()?);
+    let (quota, space) = (tightest(quotas.into_iter().chain(by_key(config, counted))), folder.space()?);
     let free_bytes = space.available_units.saturating_mul(space.unit_bytes).min(quota.map_or(u64::MAX, |quota| quota.free_bytes));
     Ok(pb::FolderUsage { used_bytes, quota_bytes: quota.map(|quota| quota.size_bytes), free_bytes, ..Default::default() })
 }
 
 impl Share {
     /// Notes the quota that binds all users of the share, for the share's health and metrics.
-    pub(crate) async fn review_fill(&self) {
+    pub(crate) async fn refresh_quota(&self) {
         let (config, volume) = (self.config(), self.volume.clone());
         // Outside CephFS, statfs(2) of the volume's root already has that folder's quota.
         if !volume.mount().is_of_ceph() && (config.top.is_empty() || volume.mount().is_remote()) {
@@ -53,8 +67,13 @@ impl Share {
         let Some(above_homes) = config.top.split(|name| is_variable(name)).next().and_then(|names| top(names, None)) else {
             return;
         };
-        let read = self.run(Cost::Long, move || volume.open_existing(&SmbPath::default().below(&above_homes))?.quotas()).await;
-        let failure = match read {
+        let read = move || {
+            let folder = volume.open_existing(&SmbPath::default().below(&above_homes))?;
+            // Clients see the key `size` even if the node may not set the quota.
+            let counted = if config.size.is_some() && !config.is_personal() { folder.bytes_below()? } else { None };
+            Ok(folder.quotas()?.into_iter().chain(by_key(&config, counted)))
+        };
+        let failure = match self.run(Cost::Long, read).await {
             Ok(quotas) => {
                 *self.registration.quota.lock() = tightest(quotas);
                 None
@@ -63,23 +82,19 @@ impl Share {
             Err(storage::Error::NotFound | storage::Error::PathNotFound) => None,
             Err(error) => Some(format!("the node cannot read how much of its quota is used: {error}")),
         };
-        self.warn(Concern::Fill, failure);
+        self.warn(Concern::QuotaUsage, failure);
     }
 
-    /// The use of the share's folder. For a share with `%U`, one page of the homes behind `after`.
+    /// The use of the share's folder. For a share with `%U`, one page of the homes.
     #[doc(hidden)]
-    pub fn usage<'a>(&'a self, after: &'a str) -> BoxFuture<'a, storage::Result<pb::ListShareUsageResponse>> {
+    pub fn usage(&self, request: &pb::ListShareUsageRequest) -> BoxFuture<'_, storage::Result<pb::ListShareUsageResponse>> {
+        let (config, volume, after) = (self.config(), self.volume.clone(), request.after.clone());
+        let most = if request.page_size == 0 { HOMES_PER_PAGE } else { request.page_size.min(HOMES_PER_PAGE) } as usize;
         Box::pin(async move {
-            let (config, volume) = (self.config(), self.volume.clone());
-            let fixed = config.top.iter().take_while(|name| !is_variable(name)).count();
-            let home_of = |path: &SmbPath| path.names()[fixed..].iter().map(Name::as_str).collect::<Vec<_>>().join("/");
-            let tops = self.run(Cost::Long, move || possible_tops(&volume, &config.top)).await?;
-            let mut homes: Vec<(String, SmbPath)> = tops.into_iter().map(|path| (home_of(&path), path)).collect();
-            homes.retain(|(home, _)| after.is_empty() || home.as_str() > after);
-            homes.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+            let homes = self.run(Cost::Long, move || homes_after(&volume, &config.top, &after)).await?;
             let (mut folders, begun) = (Vec::new(), Instant::now());
             for (home, path) in homes {
-                if folders.len() == HOMES_PER_PAGE || !folders.is_empty() && begun.elapsed() > PAGE_WITHIN {
+                if folders.len() == most || !folders.is_empty() && begun.elapsed() > PAGE_WITHIN {
                     return Ok(pb::ListShareUsageResponse { folders, more: true });
                 }
                 folders.extend(self.usage_of(path).await.map(|usage| pb::FolderUsage { home, ..usage }));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use identity::Token;
 use lease::FileId;
-use storage::{Name, NamedSnapshot, Resolve, SmbPath, Volume};
+use storage::{Kind, Name, NamedSnapshot, Resolve, SmbPath, Volume};
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::{Share, View};
@@ -49,6 +49,12 @@ impl Version {
             let lists = AccessMask::READ_DATA | if live.volume.is_unix() { AccessMask::EXECUTE } else { AccessMask::empty() };
             if !live.may_enter_all(token, found.above()) || gone > 0 && !allowed.contains(lists) {
                 break;
+            }
+            // A client can read a file that it may run, so a denial of reading has to deny both.
+            let only_runs =
+                found.kind() == Kind::File && allowed.contains(AccessMask::EXECUTE) && !allowed.contains(AccessMask::READ_DATA);
+            if only_runs && live.descriptor(token, &found)?.denies(token, AccessMask::READ_DATA) {
+                return Ok(allowed - AccessMask::EXECUTE);
             }
             return Ok(if gone == 0 { allowed } else { AccessMask::FILE_ALL });
         }

@@ -12,7 +12,7 @@ use crate::shares::Slot;
 pub(crate) enum Concern {
     Mount,
     Size,
-    Fill,
+    QuotaUsage,
     Quotas,
     Snapshots,
     Recycling,

@@ -20,8 +20,8 @@ impl Shares {
             read_only: slot.config().read_only || slot.served_now().is_some_and(|share| share.volume.is_read_only()),
             connections: connections.get(&slot.config().share.get()).copied().unwrap_or_default(),
         });
-        let is_own_client = self.service().is_some_and(|service| service.has_own_session());
-        pb::SummarizeSharesResponse { shares: shares.collect(), sessions: 0, is_own_client }
+        let has_internal_session = self.service().is_some_and(|service| service.has_own_session());
+        pb::SummarizeSharesResponse { shares: shares.collect(), sessions: 0, has_internal_session }
     }
 
     pub(super) async fn description(&self) -> pb::DescribeSharesResponse {

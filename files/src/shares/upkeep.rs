@@ -31,7 +31,7 @@ impl Shares {
         if let Some(service) = self.service().filter(|_| !config.is_personal() && (is_new || config.size.is_some())) {
             share.limit_size(&service).await;
         }
-        share.review_fill().await;
+        share.refresh_quota().await;
         if config.inside.is_some() {
             return;
         }

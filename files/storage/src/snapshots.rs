@@ -233,7 +233,7 @@ fn list(folder: &OwnedFd, named: Option<&SnapshotFolder>) -> Result<Vec<Snapshot
     list_and_count(folder, named).map(|(all, _)| all)
 }
 
-/// The snapshot that an entry of a folder of snapshots is. None for any other entry.
+/// Reads one entry as a snapshot. None if the entry is no snapshot.
 fn of_entry(folder: &OwnedFd, named: Option<&SnapshotFolder>, name: &OsStr) -> Result<Option<Snapshot>> {
     named.map_or_else(|| of_ceph(folder, name), |named| named.snapshot(folder, name))
 }

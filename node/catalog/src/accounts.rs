@@ -82,13 +82,13 @@ impl Draft {
         self.index_sids()
     }
 
-    /// Ends the browser logons of users who are removed or disabled. Otherwise a cookie would work
-    /// again once its user is back.
+    /// Ends the browser logons of users who are removed, are disabled or lose a group. Otherwise a
+    /// cookie would work again once its user has the role back.
     fn end_web_logons(&mut self) {
         for logon in self.all(Kind::WebLogon) {
-            let name = logon.text("user").unwrap_or_default();
-            let was_user = Record::find(&self.base, Kind::User, name).is_some();
-            if was_user && self.get(Kind::User, name).is_none_or(|user| user.flag(key::DISABLED)) {
+            let Some(before) = logon.text("user").and_then(|name| Record::find(&self.base, Kind::User, name)) else { continue };
+            let has_lost_group = |now: &Record| before.list("groups").iter().any(|group| !now.list("groups").contains(group));
+            if self.get(Kind::User, &before.name).is_none_or(|now| now.flag(key::DISABLED) || has_lost_group(&now)) {
                 self.delete(Kind::WebLogon, &logon.name);
             }
         }

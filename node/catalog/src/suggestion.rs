@@ -37,7 +37,8 @@ const OTHER_NAMES: [(&str, &[&str]); 24] = [
     ("members", &["users"]),
 ];
 
-/// The key that was most likely meant: by another server's name, by a slip, or by a part of its name.
+/// The key that was most likely meant: by another server's name, by a slip, or by a part of its
+/// name.
 pub(super) fn nearest_key<'a>(typed: &str, keys: &[&'a str]) -> Option<&'a str> {
     let others = || OTHER_NAMES.iter().filter(|(key, _)| keys.contains(key));
     let key_for = |name: &str| others().find(|(_, names)| names.contains(&name)).map_or(name, |(key, _)| key).to_owned();

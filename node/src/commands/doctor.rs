@@ -40,7 +40,7 @@ pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
         Some(0) => Verdict::Warning,
         Some(_) => Verdict::Ok,
     };
-    let mut findings = vec![Finding::of_cluster(majority, "quorum", report.majority())];
+    let mut findings = vec![Finding::of_cluster(majority, "quorum", report.quorum_summary())];
     findings.extend(report.health.findings);
     findings.extend(shares::differences(&answers.statuses, &described));
     findings.extend(ignored_files(&connected, addresses.iter()).await);

@@ -1,6 +1,5 @@
 //! `tenure fence`.
 
-mod new_share;
 mod setup;
 
 use std::collections::BTreeMap;
@@ -11,7 +10,6 @@ use rpc::proto::v1 as pb;
 use tenure_sdk::Admin;
 use tokio::time::{Instant, sleep};
 
-pub(crate) use self::new_share::add_share;
 use self::setup::FenceSetup;
 use super::consent::{Consent, confirmed};
 use super::member::Done;

@@ -25,7 +25,13 @@ pub(crate) enum Node {
     #[command(alias = "ls")]
     List(Remote),
     /// Move a node's SMB servers, clients and leadership to other nodes; it stays a member and still votes
-    Drain(NodeOne),
+    Drain {
+        #[command(flatten)]
+        one: NodeOne,
+        /// Drain it even if a share then has no node
+        #[arg(long)]
+        force: bool,
+    },
     /// Let a drained node serve again
     Resume(NodeOne),
 }
@@ -41,14 +47,16 @@ pub(crate) struct NodeOne {
 }
 
 /// See `tenure node drain` and `tenure node resume`.
-pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool) -> Result<Done, Failure> {
+pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool, force: bool) -> Result<Done, Failure> {
     let node = asked.node.map(|id| id.0);
     let endpoint = match node {
         None => cluster.endpoints().first().cloned().unwrap_or_default(),
         Some(node) => endpoint_of(cluster, node).await?,
     };
     if !resume {
-        leaves_one(cluster, node, &endpoint).await?;
+        // A node drains itself without an id before it stops, and a refusal would not keep it
+        // running.
+        leaves_one(cluster, node, &endpoint, force || node.is_none()).await?;
     }
     let done = cluster.drain(&endpoint, node, resume).await?;
     let node = NodeId::new(done.node).to_string();
@@ -70,14 +78,14 @@ pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool) -> Res
 }
 
 /// Refuses if no other node could take the node's clients.
-async fn leaves_one(cluster: &Admin, node: Option<NodeId>, endpoint: &str) -> Result<(), Failure> {
+async fn leaves_one(cluster: &Admin, node: Option<NodeId>, endpoint: &str, force: bool) -> Result<(), Failure> {
     let node = match node {
         Some(node) => node,
         None => NodeId::new(cluster.status_of(endpoint).await.map_err(Failure::unanswered)?.node),
     };
     // Who may only drain his own node can not ask the others.
     let Ok(report) = survey(&cluster.clone().within(ANSWER_WITHIN), ANSWER_WITHIN).await else { return Ok(()) };
-    report.check_drain(&node.to_string())
+    report.check_drain(&node.to_string(), force)
 }
 
 /// Where a node is reached: at one of the endpoints if it is there, since operators may not be served where other nodes are.
@@ -98,10 +106,10 @@ async fn endpoint_of(cluster: &Admin, node: NodeId) -> Result<String, Failure> {
 
 /// `tenure node`.
 pub(crate) async fn run(verb: &Node) -> Result<(), Failure> {
-    let (one, resume) = match verb {
+    let (one, resume, force) = match verb {
         Node::List(remote) => return list_members(remote).await,
-        Node::Drain(one) => (one, false),
-        Node::Resume(one) => (one, true),
+        Node::Drain { one, force } => (one, false, *force),
+        Node::Resume(one) => (one, true, false),
     };
-    print(&drain(&cluster(&one.remote)?, one, resume).await?, one.remote.output)
+    print(&drain(&cluster(&one.remote)?, one, resume, force).await?, one.remote.output)
 }

@@ -57,7 +57,7 @@ pub(crate) fn cluster(remote: &Remote) -> Result<Admin, Failure> {
     let tls = load_tls(remote.tls.as_deref())?;
     let client = |endpoints: &[String]| Admin::new(endpoints, remote.timeout.0).through(tls.as_ref().map(rpc::Tls::dialer));
     let own = client(&remote.endpoints);
-    if remote.fallbacks.is_empty() || answers(&own) {
+    if remote.fallbacks.is_empty() || first_node_answers(&own) {
         return Ok(own);
     }
     eprintln!("tenure: this machine's node does not answer, so the command also asks the other nodes");
@@ -65,7 +65,7 @@ pub(crate) fn cluster(remote: &Remote) -> Result<Admin, Failure> {
 }
 
 /// True if the client's first node answers at once, even with a refusal.
-fn answers(client: &Admin) -> bool {
+fn first_node_answers(client: &Admin) -> bool {
     let quick = client.clone().within(UP_WITHIN);
     let ask = || super::block_on(async { Ok(quick.status_of(&quick.endpoints()[0]).await.map(drop)?) });
     // The caller may be inside a runtime, whose thread cannot start a second one.

@@ -8,12 +8,15 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use rpc::proto::v1::change_catalog_request::Change;
 use tenure_catalog::Kind;
 
 use self::avahi::ShareAvahi;
-use super::catalog::{RecordAdd, RecordChange, RecordOne, RecordSet, record, records, remove, set, setting};
-use super::remote::Remote;
+use super::catalog::{RecordAdd, RecordChange, RecordOne, RecordSet, make_change, record, records, remove, set, setting};
+use super::remote::{Remote, cluster};
 use crate::exit::Failure;
+use crate::output::print;
+use crate::status::unfenced;
 
 /// How long a node may take to read from a share's storage. The node's own limit is shorter.
 const STORAGE_WITHIN: Duration = Duration::from_secs(90);
@@ -79,7 +82,13 @@ pub(crate) async fn run(verb: Share) -> Result<(), Failure> {
                     "name the share's folder, as in: tenure share add projects --path /srv/projects".to_owned(),
                 ));
             }
-            super::fence::add_share(record(Kind::Share, &named.name, settings), &named.how).await
+            let (cluster, share) = (cluster(&named.how.remote)?, record(Kind::Share, &named.name, settings));
+            let mut changed = make_change(&cluster, Change::Add(share), named.how.dry_run).await?;
+            if !changed.dry_run {
+                changed.warnings.extend(unfenced::warnings(&cluster, &named.name).await);
+            }
+            print(&changed, named.how.remote.output)?;
+            changed.end()
         }
         Share::Set(asked) => set(Kind::Share, &asked.record.name, asked.settings, &asked.record.how).await,
         Share::Remove(asked) => remove(Kind::Share, &asked.name, &asked.how).await,

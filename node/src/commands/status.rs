@@ -57,7 +57,9 @@ async fn of_file_server(Survey { report, answers, addresses, connected }: &Surve
         shares(&report.shares),
         report.notices(),
         if pool.addresses.is_empty() { String::new() } else { pool.table() },
-        sessions::of_nodes(connected, addresses, SESSIONS_MAX).await.who(answers.shares.values().map(|node| node.sessions).sum()),
+        sessions::of_nodes(connected, addresses, SESSIONS_MAX)
+            .await
+            .clients_sentence(answers.shares.values().map(|node| node.sessions).sum()),
         table(&["NODE", "ADDRESS", "ROLE", "STATE", "UP FOR#", "VERSION"], report.members.iter().map(node_row)),
     ];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n\n")

@@ -31,7 +31,7 @@ pub(super) async fn check(cluster: &Admin, timeout: Duration) -> Result<Diagnosi
 }
 
 fn judge(report: &ClusterReport, answers: &BTreeMap<u64, pb::StatusResponse>) -> Diagnosis {
-    let mut findings = [vec![quorum(report)], losses_by_a_stop(report), troubles(report)].concat();
+    let mut findings = [vec![quorum(report)], losses_by_a_stop(report), degrading_findings(report)].concat();
     findings.extend(report.members.iter().flat_map(member));
     findings.push(versions(report));
     findings.extend(next(report));
@@ -40,11 +40,12 @@ fn judge(report: &ClusterReport, answers: &BTreeMap<u64, pb::StatusResponse>) ->
 }
 
 /// The findings that make the cluster degraded. Most only warn here, because a restart may be the
-/// cure. A fence has to end first, since it may take a second machine away.
-fn troubles(report: &ClusterReport) -> Vec<Finding> {
+/// cure. A fence has to end first, since it may take a second machine away. An incomplete report
+/// may hide a fence.
+fn degrading_findings(report: &ClusterReport) -> Vec<Finding> {
     let mut findings: Vec<Finding> = report.health.findings.iter().filter(|finding| finding.degrades()).cloned().collect();
     for finding in &mut findings {
-        finding.verdict = if finding.check == "fence" { Verdict::Bad } else { Verdict::Warning };
+        finding.verdict = if ["fence", "report"].contains(&finding.check) { Verdict::Bad } else { Verdict::Warning };
     }
     findings
 }
@@ -55,7 +56,7 @@ fn quorum(report: &ClusterReport) -> Finding {
         None | Some(0) => (Verdict::Bad, ": the cluster cannot grant anything if another node stops"),
         Some(_) => (Verdict::Ok, ""),
     };
-    Finding::new(verdict, "cluster", "quorum", format!("{}{why}", report.majority()))
+    Finding::new(verdict, "cluster", "quorum", format!("{}{why}", report.quorum_summary()))
 }
 
 /// What of a member speaks against taking down another.

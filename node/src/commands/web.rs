@@ -34,7 +34,8 @@ pub(crate) struct Enable {
     /// The port for HTTPS; 7443 at first
     #[arg(long, value_name = "PORT")]
     port: Option<NonZeroU16>,
-    /// A PEM file with your own certificate and its chain; without one, the cluster makes a self-signed certificate
+    /// A PEM file with your own certificate and its chain; without one, the cluster makes a
+    /// self-signed certificate
     #[arg(long, value_name = "FILE", requires = "key")]
     certificate: Option<PathBuf>,
     /// A PEM file with that certificate's private key

@@ -35,7 +35,7 @@ impl Default for FenceCommands {
 }
 
 impl FenceCommands {
-    /// The reasons for a missing fence that pass by themselves. `share add` waits for their end.
+    /// Temporary reasons for a missing fence. `share add` waits for their end.
     pub(crate) const UNDECLARED: &str = "the node has not told the cluster of its mount yet";
     pub(crate) const SEARCHING: &str = "the node has not found its mount's session in Ceph yet";
 

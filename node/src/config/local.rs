@@ -39,7 +39,16 @@ impl LocalNode {
         let (users, is_configured) = (file.smb.and_then(|smb| smb.users), file.cluster.is_some());
         let members = file.members.into_iter().flatten().filter(|(id, _)| Some(*id) != file.node).map(|(_, address)| address);
         let others = members.chain(file.join.into_iter().flatten()).collect();
-        LocalNode { endpoint, others, data: file.data, tls: file.tls, users, fence: file.fence, is_configured, fault: faults.into_iter().next() }
+        LocalNode {
+            endpoint,
+            others,
+            data: file.data,
+            tls: file.tls,
+            users,
+            fence: file.fence,
+            is_configured,
+            fault: faults.into_iter().next(),
+        }
     }
 
     /// The node whose configuration is in `TENURE_CONFIG`, or in the default place.

@@ -106,7 +106,7 @@ pub(super) async fn live(
     }
 }
 
-/// Starts the pages and the files that a node keeps for administrators.
+/// Starts both web listeners, the backups and the note of the other members.
 fn start_background(web: Option<TcpListener>, chronicle: Arc<Chronicle>, fences: &Arc<FenceNode>) {
     let CatalogNode { config, coordinator, options, others, .. } = &*fences.catalog;
     if let Some(listener) = web {

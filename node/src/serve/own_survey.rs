@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::admin_service_server::AdminService as _;
@@ -17,9 +16,6 @@ use crate::status::domain::DomainReport;
 use crate::status::overview::{self, Overview};
 use crate::status::survey::{Answers, UP_WITHIN, report};
 
-/// How long a scrape of the metrics waits for the other nodes.
-const SCRAPE_WITHIN: Duration = Duration::from_millis(400);
-
 #[derive(Debug, Clone)]
 pub(super) struct Surveyor(pub(super) Arc<FenceNode>);
 
@@ -30,11 +26,11 @@ impl Surveyor {
     }
 
     /// This node's status, and the answers of all nodes.
-    async fn answers(&self, within: Duration) -> Result<(pb::StatusResponse, Answers), Status> {
+    async fn answers(&self) -> Result<(pb::StatusResponse, Answers), Status> {
         let (node, mut others) = (&self.0.catalog, self.addresses().await?);
         let id = node.config.node.get();
         others.remove(&id);
-        let mut answers = Answers::of_nodes(&node.others.clone().within(within), &others).await;
+        let mut answers = Answers::of_nodes(&node.others.clone().within(UP_WITHIN), &others).await;
         let service = rpc::own_admin_service(node.coordinator.clone(), &node.options);
         let own = service.status(Request::new(pb::StatusRequest {})).await?.into_inner();
         answers.statuses.insert(id, own.clone());
@@ -44,21 +40,22 @@ impl Surveyor {
     }
 
     pub(super) async fn survey(&self) -> Result<ClusterReport, Status> {
-        let (own, answers) = self.answers(UP_WITHIN).await?;
+        let (own, answers) = self.answers().await?;
         let quick = self.0.catalog.others.clone().within(UP_WITHIN);
         Ok(report(own, &answers.with_domain(&quick, &self.addresses().await?).await))
     }
 
     /// The number of reasons why the cluster is degraded. Only the leader counts them, so that a
     /// scrape of all nodes costs one survey.
-    pub(super) async fn troubles(&self) -> Result<usize, Status> {
+    pub(super) async fn trouble_count(&self) -> Result<usize, Status> {
         if !self.0.catalog.leads() {
             return Ok(0);
         }
-        let (own, answers) = self.answers(SCRAPE_WITHIN).await?;
-        // The last check counts, because a new one for each scrape would load the controllers.
+        let (own, answers) = self.answers().await?;
+        // A new check of the domain for each scrape would load the controllers.
         let domain = DomainReport::of(self.0.catalog.domain_as_last_checked());
-        Ok(report(own, &Answers { domain, ..answers }).health.troubles().len())
+        let report = report(own, &Answers { domain, ..answers });
+        Ok(report.health.troubles().len() + usize::from(report.survives_failures.is_none()))
     }
 
     pub(super) async fn overview(&self, sessions_max: usize) -> Result<Overview, Status> {

@@ -1,4 +1,5 @@
-//! The gRPC services of `management.proto`. The commands and the pages in the browser both call them.
+//! The gRPC services of `management.proto`. The commands and the pages in the browser both call
+//! them.
 
 mod clients;
 
@@ -13,7 +14,7 @@ use rpc::proto::v1::management_service_server::ManagementService;
 use rpc::proto::v1::node_task_service_server::NodeTaskService;
 use rpc::proto::v1::run_task_request::Task;
 use rpc::proto::v1::run_task_response::Done;
-use tenure_catalog::quoted;
+use tenure_catalog::{Kind, MANAGEMENT_SINCE, quoted};
 use tenure_sdk::AdminError;
 use tonic::{Code, Request, Response, Status};
 
@@ -46,10 +47,14 @@ impl CatalogNode {
             Task::DeleteSnapshot(request) => self.delete_own_snapshot(&request).await?.map(Done::Deleted),
             Task::ListOpens(request) => Some(Done::Opens(self.own_open_files(&request).await?)),
             Task::Drain(request) => {
-                // Only a node itself may drain it, so the work runs outside the calling node's identity.
-                let service = rpc::own_admin_service(self.coordinator.clone(), &self.options);
-                let from = rpc::caller().address.unwrap_or(self.config.listen);
-                let drained = rpc::as_administrator("in a browser", from, service.drain_node(Request::new(request))).await?;
+                // One node may drain another only for an administrator in a browser.
+                if self.applied().count(Kind::WebLogon as u8) == 0 {
+                    return Err(Status::permission_denied("no administrator is logged on in a browser"));
+                }
+                let (service, caller) = (rpc::own_admin_service(self.coordinator.clone(), &self.options), rpc::caller());
+                let (name, from) =
+                    (format!("of a browser, through {}", caller.names()), caller.address.unwrap_or(self.config.listen));
+                let drained = rpc::as_administrator(&name, from, service.drain_node(Request::new(request))).await?;
                 Some(Done::Drained(drained.into_inner()))
             }
         })
@@ -59,6 +64,12 @@ impl CatalogNode {
     async fn run_at(&self, member: &MemberStatus, task: Task, within: Duration) -> Result<Option<Done>, Status> {
         if member.node == self.config.node {
             return Box::pin(self.run_own(task)).await;
+        }
+        // An older node would report the unknown call to its audit log as an intrusion.
+        if self.coordinator.progress().borrow().rule_level < MANAGEMENT_SINCE
+            && self.others.status_of(&member.member.address).await.is_ok_and(|status| status.rule_level_max < MANAGEMENT_SINCE)
+        {
+            return Err(Status::unimplemented(format!("{} does not follow rule level {MANAGEMENT_SINCE} yet", member.node)));
         }
         let others = self.others.clone().within(within);
         match others.run_task(&member.member.address, pb::RunTaskRequest { task: Some(task) }).await {
@@ -78,8 +89,10 @@ impl CatalogNode {
             match self.run_at(member, task.clone(), within).await {
                 Ok(Some(done)) => return Ok(done),
                 Ok(None) => {}
-                Err(status) if status.code() == Code::Unavailable && member.node != self.config.node => {
-                    silent = format!(" ({} has not answered)", member.node);
+                Err(status)
+                    if matches!(status.code(), Code::Unavailable | Code::Unimplemented) && member.node != self.config.node =>
+                {
+                    silent = format!(" ({})", status.message());
                 }
                 Err(status) => return Err(status),
             }
@@ -91,7 +104,7 @@ impl CatalogNode {
         let record = self.share_named(&request.share).await?;
         let slot = self.front().and_then(|front| front.shares.named(&record.name)).filter(|slot| slot.is_working());
         let Some(share) = slot.and_then(|slot| slot.served_now()) else { return Ok(None) };
-        let why = match tokio::time::timeout(STORAGE_WITHIN, share.usage(&request.after)).await {
+        let why = match tokio::time::timeout(STORAGE_WITHIN, share.usage(request)).await {
             Ok(Ok(page)) => return Ok(Some(page)),
             Ok(Err(error)) => error.to_string(),
             Err(_) => "the file system does not answer".to_owned(),

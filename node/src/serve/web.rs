@@ -64,7 +64,7 @@ pub(super) struct Web {
     /// The most shares that another node serves.
     most_shares: Seldom<(), usize>,
     /// The number of reasons why the cluster is degraded.
-    troubles: Seldom<(), Option<usize>>,
+    trouble_count: Seldom<(), Option<usize>>,
 }
 
 impl Web {
@@ -87,7 +87,7 @@ impl Web {
             overview,
             found,
             most_shares,
-            troubles: Seldom::every(EVERY),
+            trouble_count: Seldom::every(EVERY),
         }
     }
 
@@ -106,8 +106,8 @@ impl Web {
     }
 
     /// None while the node stops.
-    async fn troubles(&self) -> Option<usize> {
-        self.troubles.get((), Box::pin(async { self.surveyor().troubles().await.ok() })).await
+    async fn trouble_count(&self) -> Option<usize> {
+        self.trouble_count.get((), Box::pin(async { self.surveyor().trouble_count().await.ok() })).await
     }
 
     /// The open files with this path, at most so many. The error says why there is no such file.

@@ -14,11 +14,13 @@ mod records;
 mod settings;
 mod storage;
 
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use parking_lot::Mutex;
 use rpc::proto::v1 as pb;
 use tenure_catalog::{Kind, Record};
 use tokio::net::{TcpListener, TcpStream};
@@ -48,6 +50,8 @@ struct Site {
     service: Service,
     surveyor: Surveyor,
     guesses: logons::Guesses,
+    /// The ids of the last forms that this node has carried out.
+    done_forms: Mutex<VecDeque<u64>>,
 }
 
 impl Site {
@@ -70,7 +74,8 @@ enum NotListening {
 /// Listens while the catalog asks for it. Runs until the node stops.
 pub(super) async fn follow(fences: Arc<FenceNode>) {
     let (service, mut applied) = (Service(Arc::clone(&fences.catalog)), fences.catalog.applied.clone());
-    let site = Arc::new(Site { service, surveyor: Surveyor(fences), guesses: logons::Guesses::default() });
+    let site =
+        Arc::new(Site { service, surveyor: Surveyor(fences), guesses: logons::Guesses::default(), done_forms: Mutex::default() });
     loop {
         let record = Record::find(&applied.borrow(), Kind::Web, "");
         let changed = async { applied.wait_for(|catalog| Record::find(catalog, Kind::Web, "") != record).await.is_ok() };
@@ -81,7 +86,7 @@ pub(super) async fn follow(fences: Arc<FenceNode>) {
     }
 }
 
-/// Returns only when a failed attempt is due again.
+/// Serves until it is dropped. After a failure, it pauses and returns for a retry.
 async fn listen(site: &Arc<Site>, record: Option<&Record>) {
     let report = |state| site.node().web_admin.send_replace((record.cloned(), state)).1;
     let Some(settings) = record.map(Settings::of) else {

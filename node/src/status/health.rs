@@ -54,6 +54,7 @@ enum Trouble {
     Down,
     /// The leader hears the node, and the caller does not.
     OutOfReach,
+    Incomplete,
     BadMount,
     Unserved,
     OnlyOnDrained,
@@ -71,6 +72,7 @@ impl Trouble {
         match self {
             Trouble::Down => format!("{items} down"),
             Trouble::OutOfReach => format!("no answer here from {items}"),
+            Trouble::Incomplete => format!("no full report from {items}"),
             Trouble::BadMount => format!("a share has a BAD mount on {items}"),
             Trouble::Unserved => format!("a share is not served by {items}"),
             Trouble::OnlyOnDrained => format!("only drained nodes have {items}"),
@@ -98,7 +100,7 @@ impl Finding {
     }
 
     /// Has `status` and the pages show this sentence, unless all is in order.
-    fn noticed_as(self, sentence: String) -> Finding {
+    fn with_notice(self, sentence: String) -> Finding {
         Finding { notice: (self.verdict != Verdict::Ok).then_some(sentence), ..self }
     }
 
@@ -125,12 +127,16 @@ pub(crate) struct Health {
 
 /// Judges a cluster by its nodes' answers. `now` is in seconds since 1970.
 pub(super) fn judge(report: &ClusterReport, answers: &Answers, now: u64) -> Health {
-    let mut findings = cluster::of_whole(report);
+    let mut findings = cluster::check_cluster(report);
     for (id, status) in &answers.statuses {
-        findings.extend(node::of_itself(status, now));
+        findings.extend(node::check_node(status, now));
         findings.extend(shares::of_node(status, answers.shares.get(id)));
     }
     findings.extend(answers.fencing.values().flat_map(fences::of_node));
+    for (id, why) in &answers.incomplete {
+        let finding = Finding::of_node(Verdict::Warning, *id, "report", format!("its fences or its space are unknown: {why}"));
+        findings.push(finding.degrading(Trouble::Incomplete, NodeId::new(*id).to_string()));
+    }
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.verdict));
     Health { findings }
 }
@@ -151,7 +157,8 @@ impl Health {
         let mut seen = BTreeSet::new();
         let all = self.findings.iter().filter_map(|finding| Some((finding.verdict, finding.notice.as_deref()?)));
         let mut distinct = all.filter(|(_, sentence)| seen.insert(*sentence));
-        let mut shown: Vec<_> = distinct.by_ref().take(SHOWN_MAX).map(|(verdict, sentence)| (verdict, sentence.to_owned())).collect();
+        let mut shown: Vec<_> =
+            distinct.by_ref().take(SHOWN_MAX).map(|(verdict, sentence)| (verdict, sentence.to_owned())).collect();
         shown.extend(distinct.next().map(|(verdict, _)| (verdict, format!("tenure doctor shows {} more", distinct.count() + 1))));
         shown
     }
@@ -165,7 +172,7 @@ impl Serialize for Health {
 }
 
 /// The verdict on free space, and the free percentage. None if the size is unknown.
-fn of_room(free: u64, size: u64) -> Option<(Verdict, u128)> {
+fn judge_free_space(free: u64, size: u64) -> Option<(Verdict, u128)> {
     let percent = (u128::from(free) * 100).checked_div(size.into())?;
     let verdict = match percent {
         0..3 => Verdict::Bad,

@@ -58,7 +58,8 @@ pub(crate) async fn overview(cluster: &Admin, sessions_max: usize) -> Result<Ove
     Ok(of_nodes(cluster, &addresses, None, sessions_max).await)
 }
 
-/// Asks these members. A node that asks passes its `own` answer, so that its shares never go missing.
+/// Asks these members. A node that asks passes its `own` answer, so that its shares never go
+/// missing.
 pub(crate) async fn of_nodes(
     cluster: &Admin,
     addresses: &BTreeMap<u64, String>,

@@ -68,7 +68,7 @@ impl SessionsReport {
     }
 
     /// A sentence that counts the clients, and names some of their users.
-    pub(crate) fn who(&self, session_count: u64) -> String {
+    pub(crate) fn clients_sentence(&self, session_count: u64) -> String {
         let users = some_of(self.sessions.iter().map(|session| session.user.as_str()).collect::<BTreeSet<_>>());
         match self.sessions.iter().map(|session| &session.client).collect::<BTreeSet<_>>().len() {
             _ if self.more || !self.unanswered.is_empty() => {

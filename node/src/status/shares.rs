@@ -29,6 +29,9 @@ pub(crate) struct ClusterShare {
     free_bytes: Option<u64>,
     /// True if a fence protects the share on every node. Absent for a local disk, which needs none.
     fenced: Option<bool>,
+    /// True if a node that serves the share has described its fences.
+    #[serde(skip)]
+    is_fence_known: bool,
     connections: u64,
 }
 
@@ -42,6 +45,7 @@ impl ClusterShare {
                 let share = all
                     .entry(case::fold(&own.name))
                     .or_insert_with(|| ClusterShare { name: own.name.clone(), ..Default::default() });
+                share.is_fence_known |= own.served && answers.fencing.contains_key(&status.node);
                 let nodes = match works(own) {
                     true if is_drained => &mut share.drained,
                     true => &mut share.served_by,
@@ -84,7 +88,7 @@ impl ClusterShare {
         let fence = match self.fenced {
             Some(true) => "yes",
             Some(false) => "NO",
-            None if self.served_by.is_empty() => "-",
+            None if !self.is_fence_known => "unknown",
             None => "not needed",
         };
         let full = self.percent_full().map_or_else(|| "-".to_owned(), |percent| format!("{percent} %"));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures::future::{join_all, join3};
+use futures::future::{OptionFuture, join, join_all};
 use lease::ServerId;
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
@@ -27,22 +27,36 @@ pub(crate) struct Answers {
     pub(crate) fencing: BTreeMap<u64, pb::DescribeFencingResponse>,
     pub(crate) shares: BTreeMap<u64, pb::SummarizeSharesResponse>,
     pub(crate) domain: Option<DomainReport>,
+    /// Why a node that is up has not described its fences or its space.
+    pub(crate) incomplete: BTreeMap<u64, String>,
 }
 
 impl Answers {
-    /// Asks these nodes at once. A node of an older version does not know all of the calls.
+    /// Asks these nodes at once.
     pub(crate) async fn of_nodes(cluster: &Admin, addresses: &BTreeMap<u64, String>) -> Answers {
-        let asked = addresses.values().map(|address| {
-            let fencing = cluster.describe_fencing(address, pb::DescribeFencingRequest {});
-            join3(cluster.status_of(address), fencing, summary_of(cluster, address))
-        });
-        let mut answers = Answers::default();
-        for (id, (status, fencing, shares)) in addresses.keys().zip(join_all(asked).await) {
+        let ask = |id: u64, address: String| async move {
             // Another node may have taken the address over.
-            let Some(status) = status.ok().filter(|status| status.node == *id) else { continue };
-            answers.statuses.insert(*id, status);
-            answers.fencing.extend(fencing.map(|fencing| (*id, fencing)));
-            answers.shares.extend(shares.map(|shares| (*id, shares)));
+            let status = cluster.status_of(&address).await.ok().filter(|status| status.node == id)?;
+            let knows_fences = status.rule_level_max >= lease::FENCING_SINCE;
+            let fencing =
+                OptionFuture::from(knows_fences.then(|| cluster.describe_fencing(&address, pb::DescribeFencingRequest {})));
+            let shares =
+                OptionFuture::from((!status.shares.is_empty()).then(|| summary_of(cluster, &address, status.rule_level_max)));
+            Some((join(fencing, shares).await, status))
+        };
+        let asked: Vec<_> = addresses.iter().map(|(id, address)| ask(*id, address.clone())).collect();
+        let mut answers = Answers::default();
+        for ((fencing, shares), status) in join_all(asked).await.into_iter().flatten() {
+            let (id, fencing, shares) = (status.node, fencing.transpose(), shares.transpose());
+            // A refusal means that the node is too old for the call, or that the caller may not
+            // make it.
+            let mut errors = fencing.as_ref().err().into_iter().chain(shares.as_ref().err());
+            if let Some(error) = errors.find(|error| status.formed && !matches!(error, AdminError::Refused(_))) {
+                answers.incomplete.insert(id, Failure::unanswered(error.clone()).to_string());
+            }
+            answers.fencing.extend(fencing.ok().flatten().map(|fencing| (id, fencing)));
+            answers.shares.extend(shares.ok().flatten().map(|shares| (id, shares)));
+            answers.statuses.insert(id, status);
         }
         answers
     }
@@ -54,10 +68,12 @@ impl Answers {
     }
 }
 
-async fn summary_of(cluster: &Admin, address: &str) -> Result<pb::SummarizeSharesResponse, AdminError> {
-    let summary = cluster.summarize_shares(address, pb::SummarizeSharesRequest {}).await;
-    let Err(AdminError::Refused(_)) = summary else { return summary };
-    // An older version has the figures in another call.
+/// `level` is the newest rule level of the node. An older node counts an unknown call as an
+/// intrusion.
+async fn summary_of(cluster: &Admin, address: &str, level: u32) -> Result<pb::SummarizeSharesResponse, AdminError> {
+    if level >= tenure_catalog::MANAGEMENT_SINCE {
+        return cluster.summarize_shares(address, pb::SummarizeSharesRequest {}).await;
+    }
     let described = cluster.describe_file_server(address, pb::DescribeFileServerRequest {}).await?;
     let shares =
         described.shares.into_iter().map(|pb::ShareActivity { name, size_bytes, free_bytes, connections, .. }| pb::ShareSummary {
@@ -66,7 +82,7 @@ async fn summary_of(cluster: &Admin, address: &str) -> Result<pb::SummarizeShare
             read_only: false,
             connections,
         });
-    Ok(pb::SummarizeSharesResponse { shares: shares.collect(), sessions: described.sessions, is_own_client: false })
+    Ok(pb::SummarizeSharesResponse { shares: shares.collect(), sessions: described.sessions, has_internal_session: false })
 }
 
 /// Asks any node who the members are, then each of them how it is. What the leader says of the cluster counts, if it answers.
@@ -108,7 +124,7 @@ pub(crate) fn leader(answers: &BTreeMap<u64, pb::StatusResponse>) -> Option<&pb:
 /// Combines the answers. Without a leader, `first` names the members.
 pub(crate) fn report(first: pb::StatusResponse, all: &Answers) -> ClusterReport {
     let (answers, leader) = (&all.statuses, leader(&all.statuses));
-    let own_clients = all.shares.values().filter(|node| node.is_own_client).count() as u64;
+    let own_clients = all.shares.values().filter(|node| node.has_internal_session).count() as u64;
     let known = leader.cloned().unwrap_or(first);
     let committed = answers.values().map(|answer| answer.committed_index).max().unwrap_or(known.committed_index);
     let members = known.members.iter().map(|member| member_report(member, answers.get(&member.node), committed)).collect();

@@ -7,7 +7,7 @@ use serde::Serialize;
 use tenure_catalog::quoted;
 
 use super::or_dash;
-use crate::output::{Report, clock, count, size};
+use crate::output::{Report, clock, count, size, some_of};
 
 /// The rights of an access mask that concern a file's data (MS-SMB2 2.2.13.1.1).
 const RIGHTS: [(u32, &str); 3] = [(0x21, "read"), (0x6, "write"), (0x1_0000, "delete")];
@@ -18,7 +18,8 @@ pub(crate) struct OpenFile {
     /// The id that `tenure file close` takes.
     open: String,
     user: String,
-    /// The client's address. Absent while the open waits for a reconnect, as are the next two fields.
+    /// The client's address. Absent while the open waits for a reconnect, as are the next two
+    /// fields.
     address: Option<String>,
     node: Option<String>,
     protocol: Option<&'static str>,
@@ -29,14 +30,14 @@ pub(crate) struct OpenFile {
 
 impl OpenFile {
     pub(crate) fn of(entry: pb::OpenFileEntry) -> OpenFile {
-        let pb::OpenFileEntry { id, user, path, access, address, node, is_of_nfs } = entry;
+        let pb::OpenFileEntry { id, user, path, access, address, node, is_nfs } = entry;
         let ((share, path), is_connected) = (path.split_once('\\').unwrap_or((&path, "")), node != 0);
         OpenFile {
             open: OpenId::new(id).to_string(),
             user,
             address: is_connected.then_some(address),
             node: is_connected.then(|| NodeId::new(node).to_string()),
-            protocol: is_connected.then_some(if is_of_nfs { "NFS" } else { "SMB" }),
+            protocol: is_connected.then_some(if is_nfs { "NFS" } else { "SMB" }),
             access: RIGHTS.iter().filter(|(bits, _)| access & bits != 0).map(|(_, name)| *name).collect(),
             share: share.to_owned(),
             path: path.replace('\\', "/"),
@@ -99,25 +100,30 @@ pub(crate) struct EndedSessions {
     user: String,
     sessions: u64,
     /// The closed opens of NFS, and the closed opens that waited for a reconnect.
-    further_opens: u64,
+    opens_without_session: u64,
+    browser_logons: u64,
     /// One sentence for each node on which the user may still be connected.
     pub(crate) problems: Vec<String>,
 }
 
 impl From<pb::EndUserSessionsResponse> for EndedSessions {
-    fn from(pb::EndUserSessionsResponse { user, sessions, further_opens, problems }: pb::EndUserSessionsResponse) -> EndedSessions {
-        EndedSessions { user, sessions, further_opens, problems }
+    fn from(
+        pb::EndUserSessionsResponse { user, sessions, opens_without_session, browser_logons, problems }: pb::EndUserSessionsResponse,
+    ) -> EndedSessions {
+        EndedSessions { user, sessions, opens_without_session, browser_logons, problems }
     }
 }
 
 impl Report for EndedSessions {
     fn for_people(&self) -> String {
-        let (user, sessions) = (quoted(&self.user), count(self.sessions, "SMB session"));
-        let advice = "The user can connect again unless the account is disabled.";
-        match self.further_opens {
-            0 if self.sessions == 0 => format!("Found no session and no open file of {user}."),
-            0 => format!("Ended {sessions} of {user}. {advice}"),
-            opens => format!("Ended {sessions} of {user}, and closed {}. {advice}", count(opens, "further file")),
+        let counts = [
+            (self.sessions, "SMB session"),
+            (self.browser_logons, "browser logon"),
+            (self.opens_without_session, "NFS or durable open"),
+        ];
+        match some_of(counts.into_iter().filter(|(number, _)| *number > 0).map(|(number, noun)| count(number, noun))) {
+            none if none.is_empty() => format!("Found no session and no open file of {}.", quoted(&self.user)),
+            ended => format!("Ended {ended} of {}. This does not keep the user from connecting again.", quoted(&self.user)),
         }
     }
 }

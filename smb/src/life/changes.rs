@@ -45,7 +45,7 @@ impl Life {
         let (rules, mut closing) = (self.service.shares.server_rules(), Vec::new());
         for session in self.all_sessions() {
             if !self.refresh_token(&session) {
-                tracing::info!(user = &*session.user, session = %session.id, "a session ends: its user or the domain was removed");
+                tracing::info!(user = &*session.user, session = %session.id, "a session ends: its user or the domain was removed, or its user disabled");
                 closing.extend(self.remove_session(session.id).map(|session| self.log_off(session)));
             } else if session.settled.dialect.0 < rules.min_dialect || rules.encrypt && !session.usage.is_told_to_encrypt() {
                 // The client connects again, and learns of the new rule.

@@ -8,7 +8,7 @@ use terms::status::NtStatus;
 
 use super::acceptor::{filetime_now, refusal_cause};
 use super::kerberos::Member;
-use super::ntlm::{TypedResponse, hmac_md5, hmac_md5_state};
+use super::ntlm::{PasswordLogon, hmac_md5, hmac_md5_state};
 use super::{USER_NAME_CHARS_MAX, nt_hash};
 use crate::domain::{Domain, Query};
 use crate::{Accounts, Sid};
@@ -20,7 +20,7 @@ pub struct Administrator {
     pub name: String,
     /// The fact on which the logon rests: a digest of a local user's password, or the SID that
     /// makes a user of the domain an administrator.
-    pub ground: String,
+    pub valid_by: String,
 }
 
 /// Why a logon is refused. The text is for the audit log, since it tells which users exist.
@@ -32,7 +32,7 @@ pub enum LogonRefusal {
     /// A local user's password is wrong.
     #[error("wrong password")]
     WrongPassword,
-    /// The password is right.
+    /// The password is right, but the user lacks the role.
     #[error("the user is no administrator")]
     NoAdministrator,
     /// A controller can check a typed password only with NTLM.
@@ -66,7 +66,7 @@ impl Administrator {
         let (name, hash) = accounts.users.find(name).ok_or(LogonRefusal::Unknown)?;
         // The library compares two codes in constant time.
         hmac::Mac::verify_slice(hmac_md5_state(&hash, &[]), &hmac_md5(&typed, &[])).map_err(|_| LogonRefusal::WrongPassword)?;
-        Some(Administrator { name, ground: digest(&hash) })
+        Some(Administrator { name, valid_by: digest(&hash) })
             .filter(|user| user.is_valid(accounts))
             .ok_or(LogonRefusal::NoAdministrator)
     }
@@ -78,23 +78,23 @@ impl Administrator {
             return Err(LogonRefusal::NtlmIsOff);
         }
         let (user_domain, user) = name.split_once('\\').unwrap_or((if name.contains('@') { "" } else { &account.domain }, name));
-        let logon = TypedResponse { user, domain: user_domain, hash, server: account, now: filetime_now() }.logon();
+        let logon = PasswordLogon { user, domain: user_domain, hash, server: account, now: filetime_now() }.logon();
         let pb::LogonVerdict { status, problem, domain: user_domain, user, sid, groups, session_key: _ } =
             node.check_logon(Some(client), logon).await;
         if status != 0 {
             return Err(LogonRefusal::ByDomain(if problem.is_empty() { refusal_cause(NtStatus(status)) } else { problem }));
         }
         let mut sids = std::iter::once(&sid).chain(&groups).filter_map(|sid| Sid::decode(sid));
-        let ground = sids.find(|sid| confers_role(domain, sid)).ok_or(LogonRefusal::NoAdministrator)?;
-        Ok(Administrator { name: format!("{user_domain}\\{user}"), ground: ground.to_string() })
+        let valid_by = sids.find(|sid| confers_role(domain, sid)).ok_or(LogonRefusal::NoAdministrator)?;
+        Ok(Administrator { name: format!("{user_domain}\\{user}"), valid_by: valid_by.to_string() })
     }
 
     /// False once the catalog has taken the role, the password or the account away.
     pub fn is_valid(&self, accounts: Accounts<'_>) -> bool {
-        if let Ok(sid) = self.ground.parse() {
+        if let Ok(sid) = self.valid_by.parse() {
             return accounts.domain().is_some_and(|domain| confers_role(&domain, &sid));
         }
-        accounts.users.find(&self.name).is_some_and(|(_, hash)| digest(&hash) == self.ground)
+        accounts.users.find(&self.name).is_some_and(|(_, hash)| digest(&hash) == self.valid_by)
             && accounts.users.known(&self.name).is_some_and(|token| token.is_administrator())
     }
 }

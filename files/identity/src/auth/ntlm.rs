@@ -16,6 +16,6 @@ pub(crate) use lease::case::fold as upper;
 pub use message::NTLM_MESSAGE_BYTES_MAX;
 pub(crate) use message::SIGNATURE;
 pub(crate) use stream::Stream;
-pub(crate) use typed::TypedResponse;
+pub(crate) use typed::PasswordLogon;
 #[cfg(test)]
 pub(crate) use {flags::*, keys::*};

@@ -30,7 +30,7 @@ pub struct Window<T> {
 }
 
 impl<T: Ord> Window<T> {
-    /// The first of the entries that `select` makes of names that no folder of the host has.
+    /// Builds a window from names in memory.
     #[doc(hidden)]
     pub fn of_names<'a>(names: impl Iterator<Item = &'a Name>, select: impl Fn(&Name) -> Option<T>) -> Window<T> {
         let mut window = WindowBuilder::new(usize::MAX);

@@ -58,7 +58,8 @@ impl Volume {
         sys::list_owned(self.own_ceph_snapshots()?)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
     }
 
-    /// Removes a snapshot of CephFS from the root, or else from the nearest folder above that has it.
+    /// Removes a snapshot of CephFS from the root, or else from the nearest folder above that has
+    /// it.
     #[doc(hidden)]
     pub fn remove_nearest_ceph_snapshot(&self, name: &str, may_be_above: bool) -> Result<()> {
         let mut levels = 0;

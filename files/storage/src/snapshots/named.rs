@@ -1,6 +1,7 @@
 //! The snapshots of one folder by their names, as NFS clients see them. SMB clients go by times.
 
 use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 
 use xxhash_rust::xxh3::xxh3_64;
@@ -11,7 +12,7 @@ use crate::names::name::Name;
 use crate::names::path::SmbPath;
 use crate::volume::Volume;
 
-/// A snapshot that may have a folder.
+/// One entry of a folder's `.snapshot`.
 #[derive(Debug, Clone)]
 pub struct NamedSnapshot {
     /// The name that clients see.
@@ -41,6 +42,16 @@ impl Volume {
     pub fn offers_versions(&self) -> Result<bool> {
         let is_named = self.snapshot_state().folder.read().is_some();
         Ok(self.snapshots_keep_rights() && (is_named || self.is_on_ceph()?))
+    }
+
+    /// Finds a snapshot of the whole volume without reading all the others. After none,
+    /// [`named_snapshots`](Volume::named_snapshots) has the answer or the error.
+    #[doc(hidden)]
+    pub fn find_snapshot_quickly(&self, name: &Name, resolve: Resolve<'_>) -> Option<NamedSnapshot> {
+        let entry = Some(OsStr::from_bytes(name.host_bytes())).filter(|entry| *entry != "." && *entry != "..")?;
+        let (folder, setting) = self.open_snapshots(resolve).ok()??;
+        let snapshot = of_entry(&folder, setting.as_deref(), entry).ok()??;
+        snapshot.open(&folder).is_ok().then(|| NamedSnapshot { name: name.clone(), snapshot, depth: 0 })
     }
 
     /// The snapshots that may have this folder.

@@ -100,25 +100,25 @@ enum SetupError {
 
 /// The result of the command.
 #[derive(Debug, Serialize)]
-struct SetUp {
+struct SetupReport {
     key: &'static str,
     keyring: String,
     owner: String,
     /// The file systems whose metadata servers have accepted the key.
     file_systems: Vec<String>,
     /// The steps that are left to the operator.
-    left: Vec<String>,
+    next_steps: Vec<String>,
 }
 
-impl Report for SetUp {
+impl Report for SetupReport {
     fn for_people(&self) -> String {
-        let SetUp { key, keyring, owner, file_systems, left } = self;
+        let SetupReport { key, keyring, owner, file_systems, next_steps } = self;
         let scope = if file_systems.is_empty() {
             "Ceph's monitors accept the key, but there is no CephFS to try it on yet".to_owned()
         } else {
             format!("The key works for CephFS '{}'", printable(&file_systems.join("', '")))
         };
-        format!("{keyring} has the key {key}, for the user {owner}.\n{scope}. What is left:\n  - {}", left.join("\n  - "))
+        format!("{keyring} has the key {key}, for the user {owner}.\n{scope}. What is left:\n  - {}", next_steps.join("\n  - "))
     }
 }
 
@@ -168,32 +168,33 @@ pub(super) async fn run(asked: &FenceSetup) -> Result<(), Failure> {
 }
 
 impl FenceSetup {
-    async fn set_up(&self, node: &LocalNode) -> Result<SetUp, SetupError> {
+    async fn set_up(&self, node: &LocalNode) -> Result<SetupReport, SetupError> {
         let owner = self.owner_for(node)?;
         let not_written = |error| SetupError::NotWritten { path: self.write_to.clone(), error };
         if has_other_content(Path::new(&self.write_to)).map_err(not_written)? {
             return Err(SetupError::Occupied(self.write_to.clone()));
         }
         write_keyring(Path::new(&self.write_to), &self.fetch_key().await?, &owner).map_err(not_written)?;
-        let mut words = self.words_for_node(self.write_to != KEYRING);
+        let mut words = self.ceph_command_for_node(self.write_to != KEYRING);
         let mut tried = self.try_key(&words, &owner).await;
         // Ceph's configuration can name another place for all keyrings.
         if matches!(tried, Err(CephError::Refused(_))) && self.write_to == KEYRING {
-            words = self.words_for_node(true);
+            words = self.ceph_command_for_node(true);
             tried = self.try_key(&words, &owner).await;
         }
         let file_systems = match tried {
             Err(silent @ CephError::Silent(_)) => return Err(SetupError::Ceph(silent)),
             tried => tried.map_err(|error| SetupError::Unusable { owner: owner.name.clone(), error })?,
         };
-        let mut left = Vec::new();
+        let mut next_steps = Vec::new();
         if node.fence.ceph != words {
-            left.push(format!("Put this below [fence] in the node's file, and restart the node: ceph = {words:?}"));
+            next_steps.push(format!("Put this below [fence] in the node's file, and restart the node: ceph = {words:?}"));
         }
-        left.push("Run this command on each other node.".to_owned());
-        left.push("Run tenure doctor, which checks each share's fence and mount. A node finds its key within 15 s.".to_owned());
-        left.push("Try the fence, as with: tenure fence test n2".to_owned());
-        Ok(SetUp { key: KEY, keyring: self.write_to.clone(), owner: owner.name, file_systems, left })
+        next_steps.push("Run this command on each other node.".to_owned());
+        next_steps
+            .push("Run tenure doctor, which checks each share's fence and mount. A node finds its key within 15 s.".to_owned());
+        next_steps.push("Try the fence, as with: tenure fence test n2".to_owned());
+        Ok(SetupReport { key: KEY, keyring: self.write_to.clone(), owner: owner.name, file_systems, next_steps })
     }
 
     fn owner_for(&self, node: &LocalNode) -> Result<Owner, SetupError> {
@@ -220,7 +221,7 @@ impl FenceSetup {
     }
 
     /// The value of `fence.ceph` with which a node uses the key.
-    fn words_for_node(&self, names_keyring: bool) -> Vec<String> {
+    fn ceph_command_for_node(&self, names_keyring: bool) -> Vec<String> {
         let config = (self.ceph_config != CONFIG).then_some(["--conf", &self.ceph_config]);
         let options = config.into_iter().chain(names_keyring.then_some(["--keyring", &self.write_to]));
         FenceCommands::default().ceph.into_iter().chain(options.flatten().map(str::to_owned)).collect()

@@ -121,8 +121,10 @@ impl Report for Deleted {
 pub(crate) async fn delete(asked: &DeleteSnapshot) -> Result<(), Failure> {
     let (share, name, remote) = (asked.share.name.clone(), asked.snapshot.clone(), &asked.share.remote);
     confirmed(&asked.consent, &format!("This deletes the snapshot {} of share {} for good.", quoted(&name), quoted(&share)))?;
-    let (cluster, request) =
-        (cluster(remote)?, pb::DeleteShareSnapshotRequest { share, name, reason: asked.consent.reason.clone() });
+    let (cluster, request) = (
+        cluster(remote)?,
+        pb::DeleteShareSnapshotRequest { share, name, reason: asked.consent.reason.clone(), unix_seconds: None },
+    );
     let patient = cluster.clone().within(TAKEN_WITHIN);
     cluster.repeating(|endpoint| patient.delete_share_snapshot(endpoint, request.clone())).await?;
     output::print(&Deleted { name: request.name, share: request.share }, remote.output)

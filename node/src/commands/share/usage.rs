@@ -44,9 +44,10 @@ impl Report for UsageReport {
 
 pub(super) async fn show(asked: &ShareUsage) -> Result<(), Failure> {
     let cluster = cluster(&asked.remote)?.keeping_connections();
+    let (endpoint, _) = cluster.statuses().await.map_err(Failure::unanswered)?.pop().unwrap_or_default();
     let folders = match &asked.name {
-        Some(name) => of_share(&cluster, name).await.map_err(Failure::unanswered)?,
-        None => of_all(&cluster).await?,
+        Some(name) => of_share(&cluster, &endpoint, name).await.map_err(Failure::unanswered)?,
+        None => of_all(&cluster, &endpoint).await?,
     };
     let failed = folders.iter().filter(|folder| folder.problem.is_some()).count() as u64;
     print(&UsageReport { folders }, asked.remote.output)?;
@@ -54,22 +55,29 @@ pub(super) async fn show(asked: &ShareUsage) -> Result<(), Failure> {
 }
 
 /// A share that no node can measure gets a row with the reason.
-async fn of_all(cluster: &Admin) -> Result<Vec<Usage>, Failure> {
+async fn of_all(cluster: &Admin, endpoint: &str) -> Result<Vec<Usage>, Failure> {
     let mut names: Vec<String> = records::read(cluster, Kind::Share, "").await?.into_iter().map(|(share, _)| share.name).collect();
     names.sort_by_cached_key(|name| lease::case::fold(name));
-    let measure = async |name: String| match of_share(cluster, &name).await {
+    let measure = async |name: String| match of_share(cluster, endpoint, &name).await {
         Err(AdminError::Refused(problem)) => Ok(vec![Usage::of(&name, pb::FolderUsage { problem, ..Default::default() })]),
         measured => measured.map_err(Failure::unanswered),
     };
     stream::iter(names).map(measure).buffered(AT_ONCE).try_concat().await
 }
 
-async fn of_share(cluster: &Admin, share: &str) -> Result<Vec<Usage>, AdminError> {
+async fn of_share(cluster: &Admin, endpoint: &str, share: &str) -> Result<Vec<Usage>, AdminError> {
     let (patient, mut folders) = (cluster.clone().within(super::STORAGE_WITHIN), Vec::<Usage>::new());
     loop {
         let after = folders.last().and_then(|last| last.home.clone()).unwrap_or_default();
-        let request = pb::ListShareUsageRequest { share: share.to_owned(), after };
-        let page = cluster.repeating(|endpoint| patient.list_share_usage(endpoint, request.clone())).await?;
+        let request = pb::ListShareUsageRequest { share: share.to_owned(), after, page_size: 0 };
+        // The search for a node fetches the state of all shares, so it happens only after a
+        // failure.
+        let page = match patient.list_share_usage(endpoint, request.clone()).await {
+            Err(AdminError::Unavailable(_) | AdminError::Unknown(_)) => {
+                cluster.repeating(|other| patient.list_share_usage(other, request.clone())).await?
+            }
+            answer => answer?,
+        };
         folders.extend(page.folders.into_iter().map(|folder| Usage::of(share, folder)));
         if !page.more {
             return Ok(folders);

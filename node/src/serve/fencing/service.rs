@@ -91,7 +91,9 @@ impl FenceNode {
             }
             (Storage::Ceph(mount), Some(_)) => match self.ceph.problems.lock().get(&mount.client) {
                 Some(problem) => {
-                    format!("the node cannot evict its mount of CephFS, so run tenure fence setup there as root: {problem}")
+                    format!(
+                        "the node cannot evict its mount of CephFS (if it lacks the key, run tenure fence setup there as root): {problem}"
+                    )
                 }
                 None => FenceCommands::SEARCHING.to_owned(),
             },

@@ -15,6 +15,8 @@ use crate::serve::catalog::CatalogNode;
 enum NotDeleted {
     #[error("the share has no snapshot of that name; tenure share snapshots lists them")]
     Missing,
+    #[error("a snapshot of another time has that name now")]
+    Replaced,
     #[error("it covers the whole of share {0}, so delete it there")]
     OfOuterShare(String),
     #[error("it belongs to a folder above the share and may cover other data, so delete it with Ceph's tools")]
@@ -29,7 +31,8 @@ enum NotDeleted {
     Storage(String),
 }
 
-/// The name that a node has given the snapshot in this entry, if a node has taken it for this share.
+/// The name that a node has given the snapshot in this entry, if a node has taken it for this
+/// share.
 fn own_name(entry: &str, share: u64) -> Option<&str> {
     [SCHEDULED, MANUAL].iter().find_map(|start| given_name(entry, start, share))
 }
@@ -66,18 +69,27 @@ impl CatalogNode {
         let Some(served) = self.snapshots_of(&share) else { return Ok(None) };
         let lock = Arc::clone(self.snapshotting.lock().entry(outermost_id(&share)).or_default());
         let _alone = lock.lock().await;
-        match self.delete(&served, &share, name).await {
+        match self.delete(&served, &share, request).await {
             Ok(()) => Ok(Some(pb::DeleteShareSnapshotResponse {})),
             Err(why) => Err(Status::failed_precondition(format!("cannot delete the snapshot {} of {share}: {why}", quoted(name)))),
         }
     }
 
-    async fn delete(&self, served: &Snapshotting, share: &Record, name: &str) -> Result<(), NotDeleted> {
-        let (id, entries) = (outermost_id(share), names_of(&served.list().await.map_err(NotDeleted::Storage)?));
-        // `tenure share snapshot` prints the given name, which may be only a part of the entry's name.
+    async fn delete(
+        &self,
+        served: &Snapshotting,
+        share: &Record,
+        request: &pb::DeleteShareSnapshotRequest,
+    ) -> Result<(), NotDeleted> {
+        let all = served.list().await.map_err(NotDeleted::Storage)?;
+        let (id, entries, name) = (outermost_id(share), names_of(&all), request.name.as_str());
+        // `tenure share snapshot` prints the given name, which may be only a part of the entry's
+        // name.
         let by_given_name = || entries.iter().find(|entry| own_name(entry, id) == Some(name));
         let entry = entries.iter().find(|entry| *entry == name).or_else(by_given_name).ok_or(NotDeleted::Missing)?;
-        if share.text("inside").is_some() {
+        if request.unix_seconds.is_some_and(|time| !all.iter().any(|one| one.seconds == time && *one.name == **entry)) {
+            return Err(NotDeleted::Replaced);
+        } else if share.text("inside").is_some() {
             let outer = self.front().and_then(|front| front.shares.with_id(id));
             return Err(NotDeleted::OfOuterShare(outer.map_or_else(|| id.to_string(), |outer| quoted(&outer.config().name))));
         }

@@ -78,7 +78,7 @@ impl CatalogNode {
     }
 
     /// A sentence on a member that has not answered. None if the member serves no clients.
-    async fn silence_of(&self, member: &MemberStatus, members: &[MemberStatus], why: &str) -> Option<String> {
+    async fn missing_clients_warning(&self, member: &MemberStatus, members: &[MemberStatus], why: &str) -> Option<String> {
         let may_serve = self.may_serve(member.node, members.iter().map(|member| member.node).collect(), true).await;
         may_serve.then(|| format!("the clients of {} are left out: {why}", member.node))
     }
@@ -108,7 +108,7 @@ impl CatalogNode {
                     live.extend(own.opens);
                 }
                 Ok(_) => return Err(super::wrong_answer()),
-                Err(status) => problems.extend(self.silence_of(member, &members, status.message()).await),
+                Err(status) => problems.extend(self.missing_clients_warning(member, &members, status.message()).await),
             }
         }
         let kept = self.kept_files().await?.into_iter();
@@ -118,14 +118,15 @@ impl CatalogNode {
         Ok(pb::ListOpenFilesResponse { opens: all.opens, more: more || all.more, problems })
     }
 
-    /// The opens under a name that belong to no SMB session, and so outlast the end of all sessions.
+    /// The opens under a name that belong to no SMB session, and so outlast the end of all
+    /// sessions.
     async fn opens_outside_sessions(&self, name: &str, problems: &mut BTreeSet<String>) -> Result<Vec<pb::OpenFileEntry>, Status> {
         let (mut wanted, mut opens) = (pb::ListOpenFilesRequest { user: name.to_owned(), ..Default::default() }, Vec::new());
         loop {
             let page = self.open_files(wanted.clone()).await?;
             wanted.after = page.opens.last().map_or(u64::MAX, |last| last.id);
             problems.extend(page.problems);
-            opens.extend(page.opens.into_iter().filter(|open| open.is_of_nfs || open.node == 0));
+            opens.extend(page.opens.into_iter().filter(|open| open.is_nfs || open.node == 0));
             if !page.more {
                 return Ok(opens);
             }
@@ -144,29 +145,42 @@ impl CatalogNode {
         for (member, answer) in members.iter().zip(join_all(members.iter().map(|member| self.sessions_of(member.clone()))).await) {
             match answer {
                 Ok(own) => sessions.extend(own.into_iter().filter(|(_, session)| means_user(name, &session.user))),
-                Err(error) => problems.extend(self.silence_of(member, &members, &error.to_string()).await),
+                Err(error) => problems.extend(self.missing_clients_warning(member, &members, &error.to_string()).await),
             }
         }
         let opens = self.opens_outside_sessions(name, &mut problems).await?;
-        let connected = sessions.iter().map(|(_, session)| &*session.user).chain(opens.iter().map(|open| &*open.user)).collect();
+        let in_browsers: Vec<String> = self.browser_users().into_iter().filter(|user| means_user(name, user)).collect();
+        let connected = sessions.iter().map(|(_, session)| &session.user).chain(opens.iter().map(|open| &open.user));
+        let connected = connected.chain(&in_browsers).map(String::as_str).collect();
         // A local user who is not connected must not be taken for a namesake in a domain.
         let is_local = self.front().is_some_and(|front| front.users.identity(name).is_some());
         let user = if is_local { name } else { meant_user(name, &connected)? }.to_owned();
         let is_meant = |own: &str, address: &str| case::same(own, &user) && from.is_none_or(|from| ip_of(address) == Some(from));
         sessions.retain(|(_, session)| is_meant(&session.user, &session.address));
         self.end_sessions(&sessions).await?;
+        let browser_logons = in_browsers.iter().filter(|own| is_meant(own, "")).count() as u64;
+        if browser_logons > 0 {
+            self.end_browser_logons(&user).await?;
+        }
         let ids: Vec<OpenId> =
             opens.iter().filter(|open| is_meant(&open.user, &open.address)).map(|open| OpenId::new(open.id)).collect();
-        let (mut closing, mut further_opens) = (stream::iter(ids).map(|id| self.close(id)).buffer_unordered(CLOSED_AT_ONCE), 0);
+        let (mut closing, mut opens_without_session) =
+            (stream::iter(ids).map(|id| self.close(id)).buffer_unordered(CLOSED_AT_ONCE), 0);
         while let Some(closed) = closing.next().await {
             match closed {
-                Ok(_) => further_opens += 1,
+                Ok(_) => opens_without_session += 1,
                 // The client has closed the file meanwhile.
                 Err(status) if status.code() == Code::NotFound => {}
                 Err(status) => return Err(status),
             }
         }
-        Ok(pb::EndUserSessionsResponse { user, sessions: sessions.len() as u64, further_opens, problems: Vec::from_iter(problems) })
+        Ok(pb::EndUserSessionsResponse {
+            user,
+            sessions: sessions.len() as u64,
+            opens_without_session,
+            browser_logons,
+            problems: Vec::from_iter(problems),
+        })
     }
 }
 

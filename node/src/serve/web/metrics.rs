@@ -23,8 +23,13 @@ const BUCKETS: usize = 24;
 /// Everything, in Prometheus' text format.
 pub(super) async fn text(web: &Web) -> String {
     let mut registry = Registry::with_prefix("tenure");
-    if let Some(troubles) = web.troubles().await {
-        gauge(&mut registry, "degraded", "Reasons why tenure status says Degraded; 0 on nodes that do not lead", troubles as u64);
+    if let Some(trouble_count) = web.trouble_count().await {
+        gauge(
+            &mut registry,
+            "degraded",
+            "Reasons why tenure status says Degraded; 0 on nodes that do not lead",
+            trouble_count as u64,
+        );
     }
     node(&mut registry, web);
     addresses(&mut registry, web);

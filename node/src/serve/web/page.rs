@@ -18,7 +18,7 @@ use crate::status::health::Verdict;
 /// Rows of a table; who wants more asks the command line.
 pub(super) const ROWS_MAX: usize = 50;
 /// A table with more columns needs a wide screen.
-const FEW_COLUMNS: usize = 7;
+const FEW_COLUMNS: usize = 6;
 /// Events that are shown.
 const EVENTS_MAX: usize = 20;
 

@@ -53,7 +53,8 @@ pub(super) async fn ready_with_shares(State(web): State<Arc<Web>>, Query(asked):
     if has_enough { ready(State(web)).await } else { (StatusCode::SERVICE_UNAVAILABLE, "a share is not served\n".to_owned()) }
 }
 
-/// Answers 200 if the whole cluster is healthy, or else 503. The text is the first line of `status`.
+/// Answers 200 if the whole cluster is healthy, or else 503. The text is the first line of
+/// `status`.
 pub(super) async fn healthy(State(web): State<Arc<Web>>) -> (StatusCode, String) {
     match web.survey().await {
         Ok(report) if report.is_healthy() => (StatusCode::OK, report.headline() + "\n"),

@@ -18,9 +18,14 @@ use super::html::{Html, Visit, html, warnings};
 use super::records::{self, field_names, shown_value};
 use crate::output::Report as _;
 use crate::status::tasks::EndedSessions;
+use crate::status::unfenced;
 
 /// The time for a page and its style sheet to reach the browser, before the node's addresses move.
 const PAGE_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
+
+const REPEATED: &str = "This form was sent before, and its change was made then.";
+/// The forms that a node remembers as carried out.
+const DONE_FORMS_MAX: usize = 1024;
 
 /// The result of an action, with its message.
 pub(super) enum Outcome {
@@ -37,7 +42,19 @@ fn malformed(field: &str) -> Status {
     Status::invalid_argument(format!("The form's field {field} is wrong. Nothing was changed."))
 }
 
+/// Carries a form out once. A browser sends it again on a reload, or after the loss of a node.
 pub(super) async fn run(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
+    if visit.site.node().applied().has_made(form.id) || visit.site.done_forms.lock().contains(&form.id) {
+        return Ok(Outcome::Done(success(REPEATED, &[])));
+    }
+    let outcome = call(visit, form).await?;
+    let mut done = visit.site.done_forms.lock();
+    done.push_front(form.id);
+    done.truncate(DONE_FORMS_MAX);
+    Ok(outcome)
+}
+
+async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
     let (service, text, reason) = (&visit.site.service, |name| form.get(name).to_owned(), String::new());
     Ok(Outcome::Done(match form.get("action") {
         "add" | "set" | "remove" => change(visit, form).await?,
@@ -51,7 +68,8 @@ pub(super) async fn run(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Sta
             success(&format!("Took the snapshot {} of share {}.", taken.name, quoted(&taken.share)), &caveats)
         }
         "delete-snapshot" => {
-            let request = pb::DeleteShareSnapshotRequest { share: text("share"), name: text("snapshot"), reason };
+            let unix_seconds = Some(form.get("time").parse().map_err(|_| malformed("time"))?);
+            let request = pb::DeleteShareSnapshotRequest { share: text("share"), name: text("snapshot"), reason, unix_seconds };
             service.delete_share_snapshot(Request::new(request)).await?;
             success(&format!("Deleted the snapshot {}.", quoted(form.get("snapshot"))), &[])
         }
@@ -76,7 +94,7 @@ pub(super) async fn run(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Sta
 
 async fn drain(visit: &Visit<'_>, node: NodeId) -> Result<Outcome, Status> {
     let (own, report) = (Arc::clone(visit.site.node()), visit.site.surveyor.survey().await?);
-    report.check_drain(&node.to_string()).map_err(|failure| Status::failed_precondition(failure.to_string()))?;
+    report.check_drain(&node.to_string(), false).map_err(|failure| Status::failed_precondition(failure.to_string()))?;
     let has_address = own.options.pool.iter().flat_map(|pool| pool.statuses()).any(|address| address.held);
     let Some(peer) = rpc::caller().address.filter(|_| node == own.config.node && has_address && report.members.len() > 1) else {
         own.drain_member(node, false).await?;
@@ -121,15 +139,10 @@ fn settings(now: &Record, form: &Fields) -> Result<Vec<pb::CatalogSetting>, Stat
 }
 
 async fn change(visit: &Visit<'_>, form: &Fields) -> Result<Html, Status> {
-    const REPEATED: &str = "This form was sent before, and its change was made then.";
     let kind = [Kind::Share, Kind::User, Kind::Group].into_iter().find(|kind| kind.name() == form.get("kind"));
     let (kind, name) = (kind.ok_or_else(|| malformed("kind"))?, form.get("name"));
     let record = |settings| pb::CatalogRecord { kind: kind.name().to_owned(), name: name.to_owned(), settings };
-    // A browser sends a form again after the loss of a node, or on a reload.
     let catalog = visit.site.node().applied();
-    if catalog.has_made(form.id) {
-        return Ok(success(REPEATED, &[]));
-    }
     let (verb, change) = match form.get("action") {
         // The catalog would give an existing user the new password.
         "add" if Record::find(&catalog, kind, name.trim_start_matches('\u{feff}').trim()).is_some() => {
@@ -144,7 +157,10 @@ async fn change(visit: &Visit<'_>, form: &Fields) -> Result<Html, Status> {
         _ => ("Removed", Change::Remove(record(Vec::new()))),
     };
     let request = pb::ChangeCatalogRequest { id: form.id, dry_run: false, change: Some(change) };
-    let changed = visit.site.service.change_catalog(Request::new(request)).await?.into_inner();
+    let mut changed = visit.site.service.change_catalog(Request::new(request)).await?.into_inner();
+    if kind == Kind::Share && form.get("action") == "add" {
+        changed.warnings.extend(unfenced::warnings(&visit.site.node().others, name).await);
+    }
     let lagging =
         changed.lagging.iter().map(|node| format!("{node} has not confirmed the change, and may serve clients without it"));
     let sentence = match changed.differences_count {

@@ -14,7 +14,7 @@ const SESSIONS_MAX: usize = 100_000;
 
 pub(super) async fn sessions(visit: &Visit<'_>) -> Result<Html, Status> {
     let all = sessions::of_nodes(&visit.site.node().others, &visit.site.surveyor.addresses().await?, SESSIONS_MAX).await;
-    let found: Vec<_> = all.rows().filter(|row| row.iter().any(|cell| visit.finds(cell))).take(ROWS_MAX + 1).collect();
+    let found: Vec<_> = all.rows().filter(|row| row.iter().any(|cell| visit.matches_filter(cell))).take(ROWS_MAX + 1).collect();
     let row = |row: &Vec<String>| {
         let [user, address, node, shares, dialect, _signing, _cipher, opens, age] = &row[..] else { return Vec::new() };
         // An NFS client is a machine that many users share, and a guest has no name.

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use sha2::{Digest as _, Sha256};
 
-/// Of two fields with one name the later counts, so a checked box overrides the hidden field before it.
+/// Of two fields with one name the later counts, so a checked box overrides the hidden field before
+/// it.
 #[derive(Default)]
 pub(super) struct Fields {
     values: BTreeMap<String, String>,
-    /// The same for each repeat of one form. Each form has a random field, so others differ.
+    /// A hash of the body, which identifies a form that is sent again.
     pub(super) id: u64,
 }
 

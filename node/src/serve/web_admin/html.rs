@@ -149,7 +149,7 @@ impl Visit<'_> {
         html!(r#"<form method="post">{}{}<button>{}</button></form>"#, self.form_fields(action), fields, label)
     }
 
-    /// A [button](Visit::button) that shows only after its consequence has.
+    /// A [button](Visit::button) that first shows its consequence and asks to confirm.
     pub(super) fn guarded_button(&self, label: &str, consequence: &str, action: &str, fields: &[(&str, &str)]) -> Html {
         let button = self.button("Confirm", action, fields);
         html!(r#"<details class="guard"><summary>{}</summary><p>{}</p>{}</details>"#, label, consequence, button)
@@ -169,8 +169,8 @@ impl Visit<'_> {
         html!(r#"<form class="filter">{}{}<button>Filter</button></form>"#, record, fields.iter().map(input).collect::<Html>())
     }
 
-    /// True if the text has the words of the filter `find`, in any case.
-    pub(super) fn finds(&self, text: &str) -> bool {
+    /// True if the text contains that of the filter `find`, in any case.
+    pub(super) fn matches_filter(&self, text: &str) -> bool {
         lease::case::fold(text).contains(&lease::case::fold(self.query.get("find").trim()))
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -12,6 +13,7 @@ use tenure_catalog::{Draft, Kind, Record, hex, quoted};
 use tonic::Status;
 
 use super::Site;
+use crate::serve::catalog::CatalogNode;
 
 const LOGON_LASTS: Duration = Duration::from_secs(8 * 3600);
 /// A further logon ends the oldest.
@@ -70,10 +72,17 @@ impl Logon {
 }
 
 impl Site {
-    /// The newest accounts. A node without a majority may have missed a change, so it admits nobody.
+    /// The newest accounts. A node without a majority may have missed a change, so it admits
+    /// nobody.
     async fn accounts(&self) -> Result<smb::Accounts<'_>, Status> {
         self.node().newest().await?;
-        Box::pin(self.node().follow_applied()).await;
+        // A browser that hangs up must not stop the node between two steps of a change.
+        let node = Arc::clone(self.node());
+        rpc::for_caller(Box::pin(async move {
+            node.follow_applied().await;
+            Ok(())
+        }))
+        .await?;
         Ok(self.node().front().ok_or_else(|| Status::unavailable("the node knows no users"))?.accounts())
     }
 
@@ -82,8 +91,8 @@ impl Site {
         let accounts = self.accounts().await?;
         let record = Record::find(&self.node().applied(), Kind::WebLogon, &record_name(cookie));
         let Some(record) = record.filter(|record| record.parsed("until") > Some(now())) else { return Ok(None) };
-        let [name, ground] = ["user", "ground"].map(|key| record.text(key).unwrap_or_default().to_owned());
-        let user = Administrator { name, ground };
+        let [name, valid_by] = ["user", "valid_by"].map(|key| record.text(key).unwrap_or_default().to_owned());
+        let user = Administrator { name, valid_by };
         Ok(user.is_valid(accounts).then(|| Logon { name: user.name, cookie: cookie.to_owned() }))
     }
 
@@ -99,7 +108,7 @@ impl Site {
         })?;
         self.guesses.note_success(host);
         let cookie = hex(&rand::random::<[u8; 32]>());
-        let record = Record::new(Kind::WebLogon, record_name(&cookie)).with("user", &user.name).with("ground", &user.ground);
+        let record = Record::new(Kind::WebLogon, record_name(&cookie)).with("user", &user.name).with("valid_by", &user.valid_by);
         let add = |draft: &mut Draft| {
             let mut known = draft.all(Kind::WebLogon);
             known.sort_by_key(|logon| std::cmp::Reverse(logon.parsed::<u64>("until")));
@@ -110,23 +119,40 @@ impl Site {
                 draft.put(record.clone().with("until", now() + LOGON_LASTS.as_secs()));
             }
         };
-        self.update(add).await?;
+        self.node().update_logons(add).await?;
         tracing::info!(target: "audit", from = %peer, who = user.name, "an administrator has logged on in a browser");
         Ok(cookie)
     }
 
     pub(super) async fn log_off(&self, peer: SocketAddr, logon: &Logon) -> Result<(), Status> {
-        self.update(|draft| draft.delete(Kind::WebLogon, &record_name(&logon.cookie))).await?;
+        self.node().update_logons(|draft| draft.delete(Kind::WebLogon, &record_name(&logon.cookie))).await?;
         tracing::info!(target: "audit", from = %peer, who = logon.name, "an administrator has logged off in a browser");
         Ok(())
     }
+}
 
-    async fn update(&self, change: impl Fn(&mut Draft)) -> Result<(), Status> {
+impl CatalogNode {
+    /// The names of the administrators who are logged on in a browser.
+    pub(in crate::serve) fn browser_users(&self) -> Vec<String> {
+        Record::all(&self.applied(), Kind::WebLogon).filter_map(|logon| logon.parsed("user")).collect()
+    }
+
+    /// Ends all logons of one administrator.
+    pub(in crate::serve) async fn end_browser_logons(&self, user: &str) -> Result<(), Status> {
+        let end = |draft: &mut Draft| {
+            let mut logons = draft.all(Kind::WebLogon);
+            logons.retain(|logon| logon.text("user").is_some_and(|own| lease::case::same(own, user)));
+            logons.iter().for_each(|logon| draft.delete(Kind::WebLogon, &logon.name));
+        };
+        self.update_logons(end).await
+    }
+
+    async fn update_logons(&self, change: impl Fn(&mut Draft)) -> Result<(), Status> {
         let prepare = |mut draft| {
             change(&mut draft);
             std::future::ready(Ok((draft, ())))
         };
-        self.node().transact(rand::random(), prepare).await.map(drop)
+        self.transact(rand::random(), prepare).await.map(drop)
     }
 }
 

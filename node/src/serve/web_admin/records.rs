@@ -79,7 +79,10 @@ async fn list(visit: &Visit<'_>, kind: Kind) -> Result<Html, Status> {
     loop {
         let page = read(visit, kind, "", page_token).await?;
         records.extend(
-            page.records.into_iter().filter(|record| visit.finds(&record.name)).map(|record| Record::of_message(kind, record)),
+            page.records
+                .into_iter()
+                .filter(|record| visit.matches_filter(&record.name))
+                .map(|record| Record::of_message(kind, record)),
         );
         records.sort_by_cached_key(|record| lease::case::fold(&record.name));
         records.truncate(ROWS_MAX + 1);

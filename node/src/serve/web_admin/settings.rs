@@ -120,7 +120,7 @@ impl CatalogNode {
         Ok(pb::SetWebAdminResponse {})
     }
 
-    /// After a restart the pages could take such a port first, and keep the clients out.
+    /// Refuses the ports of other services, which the pages could take first after a restart.
     fn refuse_own_port(&self, port: u16) -> Result<(), Refusal> {
         const MAPPER_AND_NFS: [u16; 2] = [135, 2049];
         let (config, smb) = (&self.config, self.config.smb.as_ref());

@@ -30,7 +30,11 @@ async fn or_reason(section: impl Future<Output = Result<Html, Status>>) -> Html 
 }
 
 async fn usage(visit: &Visit<'_>, share: &str) -> Result<Html, Status> {
-    let request = pb::ListShareUsageRequest { share: share.to_owned(), after: visit.query.get("after").to_owned() };
+    let request = pb::ListShareUsageRequest {
+        share: share.to_owned(),
+        after: visit.query.get("after").to_owned(),
+        page_size: u32::try_from(ROWS_MAX).unwrap_or(0),
+    };
     let pb::ListShareUsageResponse { folders, more } =
         visit.site.service.list_share_usage(Request::new(request)).await?.into_inner();
     let next = folders
@@ -49,9 +53,9 @@ async fn snapshots(visit: &Visit<'_>, share: &str) -> Result<Html, Status> {
     let request = pb::ListShareSnapshotsRequest { share: share.to_owned() };
     let mut all = visit.site.service.list_share_snapshots(Request::new(request)).await?.into_inner().snapshots;
     let filter = if all.len() > ROWS_MAX { visit.filter(&[("find", "Name or date")]) } else { Html::default() };
-    all.retain(|snapshot| visit.finds(&snapshot.name) || visit.finds(&time_of(snapshot)));
+    all.retain(|snapshot| visit.matches_filter(&snapshot.name) || visit.matches_filter(&time_of(snapshot)));
     let row = |snapshot: &pb::ShareSnapshot| {
-        let fields = [("share", share), ("snapshot", &snapshot.name)];
+        let fields = [("share", share), ("snapshot", &snapshot.name), ("time", &snapshot.unix_seconds.to_string())];
         let delete = visit.guarded_button("Delete", "Its versions are lost for good.", "delete-snapshot", &fields);
         [cells(vec![time_of(snapshot), snapshot.name.clone()]), vec![delete]].concat()
     };

@@ -9,7 +9,7 @@ use crate::status::ClusterReport;
 use crate::status::addresses::{AddressReport, PoolReport};
 use crate::status::domain::DomainReport;
 
-pub(super) fn of_whole(report: &ClusterReport) -> Vec<Finding> {
+pub(super) fn check_cluster(report: &ClusterReport) -> Vec<Finding> {
     let versions: BTreeSet<&str> = report.members.iter().filter_map(|member| member.version.as_deref()).collect();
     let skew = if versions.len() > 1 { Verdict::Warning } else { Verdict::Ok };
     let mut findings = vec![Finding::of_cluster(skew, "versions", Vec::from_iter(versions).join(", "))];
@@ -21,12 +21,12 @@ pub(super) fn of_whole(report: &ClusterReport) -> Vec<Finding> {
     for fence in &report.fences {
         let finding =
             Finding::of_cluster(if fence.problem.is_some() { Verdict::Bad } else { Verdict::Warning }, "fence", fence.to_string());
-        findings.push(finding.noticed_as(fence.to_string()).degrading(Trouble::Fence, fence.headline()));
+        findings.push(finding.with_notice(fence.to_string()).degrading(Trouble::Fence, fence.headline()));
     }
     for share in report.shares.iter().filter(|share| share.served_by.is_empty()) {
         let Some(drained) = share.drained.first() else { continue };
         let found = format!("only drained nodes have share {}: run tenure node resume {drained}", quoted(&share.name));
-        let finding = Finding::of_cluster(Verdict::Bad, "share", found.clone()).noticed_as(found);
+        let finding = Finding::of_cluster(Verdict::Bad, "share", found.clone()).with_notice(found);
         findings.push(finding.degrading(Trouble::OnlyOnDrained, quoted(&share.name)));
     }
     findings.extend(report.domain.as_ref().and_then(of_domain));
@@ -39,7 +39,7 @@ fn of_domain(domain: &DomainReport) -> Option<Finding> {
         let found = format!("{} accepts the computer account", domain.controller.as_ref()?);
         return Some(Finding::of_cluster(Verdict::Ok, "domain", found));
     };
-    let finding = Finding::of_cluster(Verdict::Bad, "domain", problem.to_owned()).noticed_as(problem.to_owned());
+    let finding = Finding::of_cluster(Verdict::Bad, "domain", problem.to_owned()).with_notice(problem.to_owned());
     Some(finding.degrading(Trouble::Domain, domain.headline.unwrap_or("the domain cannot be used")))
 }
 
@@ -54,6 +54,6 @@ fn of_pool(pool: &PoolReport) -> Vec<Finding> {
     };
     let of_nodes = pool
         .problems()
-        .map(|(node, found)| Finding::new(Verdict::Warning, node, "address", found.clone()).noticed_as(format!("{node} {found}")));
+        .map(|(node, found)| Finding::new(Verdict::Warning, node, "address", found.clone()).with_notice(format!("{node} {found}")));
     pool.addresses.iter().map(of_address).chain(of_nodes).collect()
 }

@@ -14,13 +14,13 @@ pub(super) fn of_node(described: &pb::DescribeFencingResponse) -> Vec<Finding> {
     }
     let mut findings = Vec::new();
     let mut say = |verdict, check, found: String| {
-        findings.push(Finding::of_node(verdict, described.node, check, found.clone()).noticed_as(found))
+        findings.push(Finding::of_node(verdict, described.node, check, found.clone()).with_notice(found))
     };
     for ((protected, how, warning), names) in alike {
         let names = some_of(names);
         match (protected, warning) {
             (true, "") => say(Verdict::Ok, "fence", format!("a fence protects {names}: {how}")),
-            (true, _) => say(Verdict::Warning, "fence", format!("a fence protects {names}, but {warning}")),
+            (true, _) => say(Verdict::Warning, "fence", format!("a fence protects {names}, but on n{} {warning}", described.node)),
             (false, _) => say(
                 Verdict::Warning,
                 "fence",
@@ -38,7 +38,7 @@ pub(super) fn of_node(described: &pb::DescribeFencingResponse) -> Vec<Finding> {
         );
     }
     if let Some(more) = described.late_count.checked_sub(described.late.len() as u64).filter(|more| *more > 0) {
-        say(Verdict::Warning, "late write", format!("the node's log has {more} more"));
+        say(Verdict::Warning, "late write", format!("the log of n{} has {more} more late changes", described.node));
     }
     findings
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 
-use super::{Finding, Trouble, Verdict, of_room};
+use super::{Finding, Trouble, Verdict, judge_free_space};
 
 /// A busy node may be so many entries behind for a moment.
 pub(crate) const LAG_MAX: u64 = 10_000;
@@ -14,7 +14,7 @@ pub(crate) const SLOW: Duration = Duration::from_millis(50);
 const DAY: u64 = 24 * 60 * 60;
 
 /// `now` is in seconds since 1970.
-pub(super) fn of_itself(answer: &pb::StatusResponse, now: u64) -> Vec<Finding> {
+pub(super) fn check_node(answer: &pb::StatusResponse, now: u64) -> Vec<Finding> {
     let node = NodeId::new(answer.node).to_string();
     let warning_if = |is_due, check, found| Finding::new(if is_due { Verdict::Warning } else { Verdict::Ok }, &node, check, found);
     let lag = answer.committed_index.saturating_sub(answer.applied_index);
@@ -26,7 +26,7 @@ pub(super) fn of_itself(answer: &pb::StatusResponse, now: u64) -> Vec<Finding> {
         let p99 = Duration::from_micros(sync.p99_us);
         findings.push(warning_if(p99 > SLOW, "disk latency", format!("99 of 100 log syncs took less than {p99:.1?}")));
     }
-    if let Some((verdict, percent)) = of_room(answer.data_free_bytes, answer.data_size_bytes) {
+    if let Some((verdict, percent)) = judge_free_space(answer.data_free_bytes, answer.data_size_bytes) {
         let finding = Finding::new(verdict, &node, "disk space", format!("{percent} % free on the disk of the log"));
         findings.push(finding.degrading_if_bad(Trouble::LogDiskFull, &node));
     }
@@ -37,7 +37,7 @@ pub(super) fn of_itself(answer: &pb::StatusResponse, now: u64) -> Vec<Finding> {
             Some(days) => (Verdict::Ok, format!("expires in {days} days")),
         };
         let notice = format!("the certificate of {node} {found}");
-        let finding = Finding::new(verdict, &node, "certificate", found).noticed_as(notice);
+        let finding = Finding::new(verdict, &node, "certificate", found).with_notice(notice);
         findings.push(finding.degrading_if_bad(Trouble::CertificateExpired, &node));
     }
     findings
@@ -61,7 +61,7 @@ mod tests {
 
     /// The checks of a node that are not in order.
     fn wrong(answer: &pb::StatusResponse, now: u64) -> Vec<(&'static str, Verdict)> {
-        let findings = of_itself(answer, now).into_iter().filter(|finding| finding.verdict != Verdict::Ok);
+        let findings = check_node(answer, now).into_iter().filter(|finding| finding.verdict != Verdict::Ok);
         findings.map(|finding| (finding.check, finding.verdict)).collect()
     }
 

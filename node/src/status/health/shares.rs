@@ -7,7 +7,7 @@ use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use rpc::{ENDANGERS_DATA, HANGS};
 
-use super::{Finding, Trouble, Verdict, of_room};
+use super::{Finding, Trouble, Verdict, judge_free_space};
 
 /// Up to so many shares of one node get a finding each. With more, the sound ones get one together.
 pub(crate) const LISTED_MAX: usize = 5;
@@ -27,7 +27,7 @@ pub(super) fn of_node(status: &pb::StatusResponse, summary: Option<&pb::Summariz
         let own = [of_service(&node, share), of_space(&node, &share.name, space)].concat();
         if own.iter().all(|finding| finding.verdict == Verdict::Ok) {
             in_order += 1;
-            let percent = of_room(space.free_bytes, space.size_bytes).map(|(_, percent)| percent);
+            let percent = judge_free_space(space.free_bytes, space.size_bytes).map(|(_, percent)| percent);
             least_percent = least_percent.into_iter().chain(percent).min();
         }
         findings.extend(own);
@@ -46,16 +46,16 @@ fn of_service(node: &str, pb::ShareStatus { name, served, problems, file_system,
     if !served {
         let why = problems.join("; ");
         let unserved = finding(Verdict::Bad, format!("'{name}' is not served: {why}")).degrading(Trouble::Unserved, node);
-        return vec![unserved.noticed_as(format!("{node} does not serve share '{name}': {why}"))];
+        return vec![unserved.with_notice(format!("{node} does not serve share '{name}': {why}"))];
     }
     let of_problem = |problem: &String| {
         let found = format!("'{name}': {problem}");
         let troubles = [(ENDANGERS_DATA, Trouble::BadMount), (HANGS, Trouble::Hangs)];
         match troubles.into_iter().find(|(start, _)| problem.starts_with(start)) {
             Some((_, trouble)) => finding(Verdict::Bad, found)
-                .noticed_as(format!("{node} serves share '{name}', but {problem}"))
+                .with_notice(format!("{node} serves share '{name}', but {problem}"))
                 .degrading(trouble, node),
-            None => finding(Verdict::Warning, found).noticed_as(format!("{node} on share '{name}': {problem}")),
+            None => finding(Verdict::Warning, found).with_notice(format!("{node} on share '{name}': {problem}")),
         }
     };
     std::iter::once(finding(Verdict::Ok, format!("'{name}' is served: {file_system}")))
@@ -67,16 +67,17 @@ fn of_space(node: &str, name: &str, space: pb::ShareSpace) -> Vec<Finding> {
     // The notice leaves the exact figures out, so that all nodes give the same one.
     let finding = |verdict, share_of_whole: String, figures: String| {
         Finding::new(verdict, node, "share space", format!("'{name}' has {share_of_whole} free, {figures}"))
-            .noticed_as(format!("share '{name}' has {share_of_whole} free"))
+            .with_notice(format!("share '{name}' has {share_of_whole} free"))
             .degrading_if_bad(Trouble::Full, format!("'{name}'"))
     };
-    let bytes = of_room(space.free_bytes, space.size_bytes).map(|(verdict, percent)| {
+    let bytes = judge_free_space(space.free_bytes, space.size_bytes).map(|(verdict, percent)| {
         finding(verdict, format!("{percent} %"), format!("{} of {}", HumanBytes(space.free_bytes), HumanBytes(space.size_bytes)))
     });
-    let inodes =
-        of_room(space.free_inodes, space.inodes).filter(|(verdict, _)| *verdict != Verdict::Ok).map(|(verdict, percent)| {
+    let inodes = judge_free_space(space.free_inodes, space.inodes).filter(|(verdict, _)| *verdict != Verdict::Ok).map(
+        |(verdict, percent)| {
             finding(verdict, format!("{percent} % of its inodes"), format!("for {} more files", space.free_inodes))
-        });
+        },
+    );
     bytes.into_iter().chain(inodes).collect()
 }
 

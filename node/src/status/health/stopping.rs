@@ -10,19 +10,21 @@ use crate::status::ClusterReport;
 
 /// One finding for each node that alone serves shares, or alone can have addresses.
 pub(crate) fn losses_by_a_stop(report: &ClusterReport) -> Vec<Finding> {
-    // The operator has drained the node that is to stop, so only that node's absence is intended.
-    let verdict = |is_intended| if is_intended { Verdict::Warning } else { Verdict::Bad };
+    // The check only warns if the operator has arranged the loss: each other node is drained, or
+    // lacks the share or address in its file.
+    let all_answer = report.members.iter().all(|member| member.up);
+    let verdict = |is_intended| if is_intended && all_answer { Verdict::Warning } else { Verdict::Bad };
     let (mut losses, pool) = (BTreeMap::<_, Vec<String>>::new(), report.pool());
     for share in &report.shares {
         if let [only] = &share.served_by[..] {
-            let is_intended = !share.drained.is_empty() && share.not_served_by.is_empty();
+            let is_intended = share.not_served_by.is_empty();
             losses.entry((only, "share", verdict(is_intended))).or_default().push(quoted(&share.name));
         }
     }
     let is_drained = |node: &String| report.members.iter().any(|member| member.node == *node && member.is_drained());
     for address in pool.addresses.iter().filter(|address| address.standby.is_empty()) {
         if let Some(only) = &address.node {
-            let is_intended = !address.problems.is_empty() && address.problems.keys().all(is_drained);
+            let is_intended = address.problems.keys().all(is_drained);
             losses.entry((only, "address", verdict(is_intended))).or_default().push(address.address.clone());
         }
     }

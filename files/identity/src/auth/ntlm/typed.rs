@@ -12,7 +12,7 @@ const NB_COMPUTER_NAME: usize = 1;
 const NB_DOMAIN_NAME: usize = 2;
 
 /// The inputs of a response for which the node acts as both the client and the server.
-pub(crate) struct TypedResponse<'a> {
+pub(crate) struct PasswordLogon<'a> {
     pub(crate) user: &'a str,
     pub(crate) domain: &'a str,
     /// The NT hash of the typed password.
@@ -22,7 +22,7 @@ pub(crate) struct TypedResponse<'a> {
     pub(crate) now: u64,
 }
 
-impl TypedResponse<'_> {
+impl PasswordLogon<'_> {
     pub(crate) fn logon(&self) -> pb::NetworkLogon {
         let [challenge, nonce] = rand::random::<[[u8; 8]; 2]>();
         let pair = |id, name: &str| Writer::default().short(id).short(utf16(name).len()).bytes(&utf16(name)).0;
