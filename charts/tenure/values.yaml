@@ -79,7 +79,7 @@ service:
   type: ClusterIP
   annotations: {}
 
-# The nodes' own SMB servers, behind a service on port 445 (docs/failover.md). The shares are in `catalog`, or in `config`.
+# The nodes' own SMB servers, behind a service on port 445 (docs/kubernetes.md). The shares are in `catalog`, or in `config`.
 smb:
   enabled: false
   # A secret with the file of users under the key `users`. It is for users that are not in the catalog.
@@ -100,7 +100,7 @@ nfs:
   config: ""
 
 fence:
-  # A secret with ceph.conf and ceph.client.tenure-fence.keyring, with which the nodes evict a lost node's mounts of CephFS (docs/fencing.md).
+  # A secret with ceph.conf and ceph.client.tenure-fence.keyring, with which the nodes evict a lost node's mounts of CephFS (docs/cephfs.md).
   cephSecret: ""
 
 resources:

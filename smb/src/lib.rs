@@ -1,4 +1,5 @@
-//! The SMB 2.1 to 3.1.1 front end: a directory served to SMB clients, every decision about caching and sharing made by the lease table.
+//! The front end for SMB 2.0.2 to 3.1.1. It serves folders to SMB clients, and the lease table
+//! makes every decision about caching and sharing.
 //!
 //! A request passes down through these modules. Each imports only those below it.
 //!

@@ -49,7 +49,7 @@ mod tests {
     use super::*;
     use crate::bench::report::Bar;
 
-    const PAGE: &str = include_str!("../../../docs/performance.md");
+    const PAGE: &str = include_str!("../../../docs/benchmarks.md");
 
     #[test]
     fn a_row_gets_values_and_no_verdict() {

@@ -1,4 +1,4 @@
-"""Measures the catalog at its intended size, and the cost of the audit log. The rows are those of docs/performance.md."""
+"""Measures the catalog at its intended size, and the cost of the audit log. The rows are those of docs/benchmarks.md."""
 
 import re
 import statistics

@@ -1,4 +1,4 @@
-"""Times a large write to a continuously available share beside one to a plain share (docs/outages.md)."""
+"""Times a large write to a continuously available share beside one to a plain share (docs/benchmarks.md)."""
 
 import statistics
 import time

@@ -30,7 +30,7 @@ from snapshots.cephfs import size_and_free
 QUERY = {b"AAPL": struct.pack("<I4xQQ", 1, 7, 0x3F)}
 FULL_SYNC, ID_BOTH, RESUME_KEY, COPYCHUNK = 4, 37, 0x00140078, 0x001440F2
 INFO = b"AFP\0\0\0\1\0\0\0\0\0\x80\0\0\0TEXTttxt\0\4".ljust(60, b"\0")
-# docs/macos.md has the reasons.
+# docs/conformance.md has the reasons.
 FAILING = {
     "vfs.fruit.OS X AppleDouble file conversion",
     "vfs.fruit.OS X AppleDouble file conversion without embedded xattr",

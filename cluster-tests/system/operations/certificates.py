@@ -1,4 +1,4 @@
-"""A machine can be retired, a certificate revoked, and the authority replaced (docs/revoking.md, docs/own-authority.md)."""
+"""A machine can be retired, a certificate revoked, and the authority replaced (docs/tls.md)."""
 
 import shutil
 from pathlib import Path

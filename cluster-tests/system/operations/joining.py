@@ -104,7 +104,9 @@ def tokens_in(text: str) -> list[str]:
 
 
 def blocks_of(page: str) -> list[list[str]]:
-    return [block.splitlines() for block in re.findall(r"```sh\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)]
+    """The page's commands. The fence's setup is left out, because these machines have no Ceph."""
+    blocks = re.findall(r"```sh\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)
+    return [[line for line in block.splitlines() if not line.startswith("tenure fence setup")] for block in blocks]
 
 
 def check_the_readme_and_the_page_for_clients() -> None:
@@ -128,10 +130,12 @@ def check_the_readme_and_the_page_for_clients() -> None:
 
 def check_the_quick_start() -> None:
     blocks = blocks_of("docs/quick-start.md")
-    assert sum(map(len, blocks)) <= 11, blocks
+    assert sum(map(len, blocks)) <= 12, blocks
     with installed(4) as (first, second, third, client):
         tokens: list[str] = []
         for where, block in zip((first, second, third, third, client), blocks, strict=True):
+            if where is client:
+                until("a node has the address", lambda: holders(V4))
             for line in block:
                 words = [tokens.pop(0) if word.endswith("_TOKEN") else word for word in line.split(" ")]
                 tokens += tokens_in(where.do(" ".join(words)))

@@ -24,7 +24,7 @@ from smbprotocol.connection import SigningAlgorithms
 
 from smb import protocol
 
-# The shares beside `share`. docs/smb.md closes `projects` to all but one group, which alice is in.
+# The shares beside `share`. docs/permissions.md closes `projects` to all but one group, which alice is in.
 SHARES = {"open": "anonymous = true", "fixed": "anonymous = true\nread_only = true", "available": "continuously_available = true", "projects": ""}
 USERS = f"bob:{SECRET}\nalice:{SECRET}::S-1-5-21-1-2-3-2001\n"
 FIXED_TEXT, REFUSAL = "nobody changes this\n", "NT_STATUS_"
@@ -161,7 +161,7 @@ def closes_a_share(client: Smbclient) -> None:
         assert REFUSAL not in said, said
         return said
 
-    (line,) = re.findall(r"(?m)^smbcacls (.*)", (ROOT / "docs/smb.md").read_text())
+    (line,) = re.findall(r"(?m)^smbcacls (.*)", (ROOT / "docs/permissions.md").read_text())
     share, top, *flags, entries = shlex.split(line)
     equal((share.rpartition("/")[2], flags), ("projects", ["-U", "alice", "--set"]))
     client.run("mkdir old")
@@ -225,6 +225,6 @@ def checks() -> Checks:
         for node in NODES:
             yield from through(cluster, node)
         first, mebibytes = Smbclient(cluster, 1, folder("local")), 1024 if OPTIONS.rounds > 1 else 64
-        yield "smbcacls closes a share as docs/smb.md says", partial(closes_a_share, replace(first, share="projects"))
+        yield "smbcacls closes a share as docs/permissions.md says", partial(closes_a_share, replace(first, share="projects"))
         yield f"a file of {mebibytes} MiB written through n1 and read through n2", partial(large_file, first, mebibytes)
         yield from ((spoken(name), partial(case, cluster)) for name, case in checks_in(protocol, "case_"))

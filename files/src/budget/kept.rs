@@ -1,4 +1,4 @@
-//! The cost of each kind of state that a node keeps between a client's requests (docs/limits.md).
+//! The cost of each kind of state that a node keeps between a client's requests (docs/budgets.md).
 //!
 //! Each structure that a client can create in bulk has a [`Charged`] field, so no code can build
 //! one without charging a budget. Dropping the structure releases the charge.

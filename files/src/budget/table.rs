@@ -1,4 +1,4 @@
-//! The budget of the lease table, and each client's part of it (docs/limits.md).
+//! The budget of the lease table, and each client's part of it (docs/budgets.md).
 //!
 //! The table knows no client addresses, and its rules must not depend on a node's memory. So each
 //! node checks the budget before it sends a request to the table. The node reads the sizes from its

@@ -1,4 +1,4 @@
-//! Estimates the memory that the table takes on each node, for its budget (docs/limits.md).
+//! Estimates the memory that the table takes on each node, for its budget (docs/budgets.md).
 //!
 //! No rule depends on these figures, so a release may change them.
 

@@ -127,7 +127,7 @@ fn page(name: &str) -> String {
 /// What an operator copies from the documents must work.
 #[test]
 fn every_configuration_in_the_documents_is_accepted() {
-    let text: String = ["nodes.md", "configuration.md", "chaos.md", "own-authority.md"].map(page).concat();
+    let text: String = ["nodes.md", "configuration.md", "chaos.md", "tls.md"].map(page).concat();
     let blocks: Vec<&str> = text.split("```toml\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
     assert!(blocks.len() >= 4, "the configurations are gone from the documents");
     for block in blocks {
