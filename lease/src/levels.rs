@@ -31,7 +31,8 @@
 /// | 23 | every node knows the options of an exported network, an NFS client's umask, and folders that a mode has closed |
 /// | 24 | a kept open that its returning client does not reconnect soon gives way; SMB opens can follow POSIX; every node serves reparse points |
 /// | 25 | no rule of the table: the nodes serve NFS with Kerberos |
-pub const RULE_LEVEL: u32 = 25;
+/// | 26 | no rule of the table: the nodes refuse disabled users, and serve administrators in a browser |
+pub const RULE_LEVEL: u32 = 26;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -122,3 +123,9 @@ pub(crate) const ABANDONED_OPENS_SINCE: u32 = 24;
 /// demands.
 #[doc(hidden)]
 pub const NFS_KERBEROS_SINCE: u32 = 25;
+/// From this rule level on every node refuses the logon of a disabled user.
+#[doc(hidden)]
+pub const DISABLED_USERS_SINCE: u32 = 26;
+/// From this rule level on every node answers the calls of `management.proto`.
+#[doc(hidden)]
+pub const MANAGEMENT_SINCE: u32 = 26;

@@ -36,6 +36,10 @@ def reading_versions(cluster: Cluster, linux: Linux) -> Iterator[None]:
     linux.run(f"chmod 700 {point}/d/sub")
     equal(linux.run(f"cat {then}/f", STRANGER), "old")
     has(linux.fails(f"cat {then}/sub/g", STRANGER), os.strerror(errno.EACCES))
+    # A client can read a file that it may run, so today's denial has to take both rights.
+    run("cp", "/bin/true", copies / "one/program")
+    linux.run(f"cd {point}; cp /bin/true program; nfs4_setfacl -a D::{STRANGER}:r program")
+    has(linux.fails(f"cat {point}/.snapshot/one/program", STRANGER), os.strerror(errno.EACCES))
     late = point / ".snapshot/one/late"
     descriptor = linux.call(os.open, late, os.O_RDONLY | os.O_DIRECT)
     linux.call(fcntl.flock, descriptor, fcntl.LOCK_SH)

@@ -4,9 +4,9 @@
 use std::fmt;
 use std::ops::Deref;
 
-use lease::{MACS_SINCE, NFS_KERBEROS_SINCE, QUOTAS_SINCE, UNIX_FILES_SINCE};
+use lease::{DISABLED_USERS_SINCE, MACS_SINCE, NFS_KERBEROS_SINCE, QUOTAS_SINCE, UNIX_FILES_SINCE};
 
-use super::{DISABLED_USERS_SINCE, GUARDS_SINCE, Type};
+use super::{GUARDS_SINCE, Type};
 
 /// A key of a record. It derefs to its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -48,12 +48,6 @@ pub use values::{dialect, from_hex, hex, network};
 
 /// Nodes that know this rule level heed revoked certificates and rate limits.
 pub const GUARDS_SINCE: u32 = lease::FENCING_SINCE;
-/// Nodes that know this rule level refuse a disabled user.
-const DISABLED_USERS_SINCE: u32 = 25;
-/// Nodes that know this rule level serve administration in the browser.
-pub const WEB_ADMIN_SINCE: u32 = 25;
-/// Nodes that know this rule level answer the calls of `management.proto`.
-pub const MANAGEMENT_SINCE: u32 = 25;
 
 /// Why a change was refused, as a sentence for operators. It never has a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

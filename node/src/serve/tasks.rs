@@ -6,6 +6,7 @@ mod clients;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lease::MANAGEMENT_SINCE;
 use raft::MemberStatus;
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
@@ -14,7 +15,7 @@ use rpc::proto::v1::management_service_server::ManagementService;
 use rpc::proto::v1::node_task_service_server::NodeTaskService;
 use rpc::proto::v1::run_task_request::Task;
 use rpc::proto::v1::run_task_response::Done;
-use tenure_catalog::{Kind, MANAGEMENT_SINCE, quoted};
+use tenure_catalog::{Kind, quoted};
 use tenure_sdk::AdminError;
 use tonic::{Code, Request, Response, Status};
 

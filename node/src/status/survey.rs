@@ -71,7 +71,7 @@ impl Answers {
 /// `level` is the newest rule level of the node. An older node counts an unknown call as an
 /// intrusion.
 async fn summary_of(cluster: &Admin, address: &str, level: u32) -> Result<pb::SummarizeSharesResponse, AdminError> {
-    if level >= tenure_catalog::MANAGEMENT_SINCE {
+    if level >= lease::MANAGEMENT_SINCE {
         return cluster.summarize_shares(address, pb::SummarizeSharesRequest {}).await;
     }
     let described = cluster.describe_file_server(address, pb::DescribeFileServerRequest {}).await?;

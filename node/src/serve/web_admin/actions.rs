@@ -98,7 +98,7 @@ async fn drain(visit: &Visit<'_>, node: NodeId) -> Result<Outcome, Status> {
     let has_address = own.options.pool.iter().flat_map(|pool| pool.statuses()).any(|address| address.held);
     let Some(peer) = rpc::caller().address.filter(|_| node == own.config.node && has_address && report.members.len() > 1) else {
         own.drain_member(node, false).await?;
-        return Ok(Outcome::Done(success(&format!("{node} is drained, and its clients move to other nodes."), &[])));
+        return Ok(Outcome::Done(success(&format!("{node} is drained, and its pool addresses move to other nodes."), &[])));
     };
     // The browser may use an address that the drain takes away, so the answer has to leave first.
     // The audit log gets a failure, and the overview then shows that the node still serves.

@@ -49,7 +49,9 @@ fn node_row(visit: &Visit<'_>, member: &MemberReport) -> Vec<Html> {
     let fields = [("node", member.node.as_str())];
     let button = match member.is_drained() {
         true => visit.button("Resume", "resume", &fields),
-        false if member.up => visit.guarded_button("Drain", "Its clients move to other nodes.", "drain", &fields),
+        false if member.up => {
+            visit.guarded_button("Drain", "Its pool addresses move to other nodes, with their clients.", "drain", &fields)
+        }
         false => Html::default(),
     };
     let (state, version) = (or_dash(member.serving.as_ref()), or_dash(member.version.as_ref()));

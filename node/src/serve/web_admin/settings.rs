@@ -9,7 +9,7 @@ use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use sha2::{Digest as _, Sha256};
-use tenure_catalog::{Draft, Kind, Record, Refusal, WEB_ADMIN_SINCE, address_of, quoted};
+use tenure_catalog::{Draft, Kind, Record, Refusal, address_of, quoted};
 use time::{Duration, OffsetDateTime};
 use tokio_rustls::TlsAcceptor;
 use tonic::Status;
@@ -99,7 +99,7 @@ impl CatalogNode {
     ) -> Result<pb::SetWebAdminResponse, Status> {
         let port = u16::try_from(request.port).map_err(|_| Status::invalid_argument("port: must be at most 65535"))?;
         if request.enabled {
-            self.require_level("administration in the browser", WEB_ADMIN_SINCE).await?;
+            self.require_level("administration in the browser", lease::MANAGEMENT_SINCE).await?;
             self.require_privacy().await?;
             self.refuse_own_port(port)?;
         }
