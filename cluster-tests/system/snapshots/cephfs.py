@@ -106,7 +106,7 @@ def check_snapshots_and_quotas() -> None:
     def a_subvolume_takes_them_at_its_top() -> None:
         (inner := points[0] / "subvolume/data").mkdir(parents=True)
         os.setxattr(inner.parent, "ceph.dir.subvolume", b"1")
-        has(cluster.do("share", "add", "sub", "--path", cluster.root / "subvolume/data"), "no fence protects 'sub'", "tenure fence setup")
+        has(cluster.do("share", "add", "sub", "--path", cluster.root / "subvolume/data"), "tenure fence setup")
         until("all nodes serve the share", lambda: all(WORKS in cluster.smbclient("sub", node=node) for node in NODES))
         client = cluster.connect(2, "sub")
         seen: set[str] = set()

@@ -25,7 +25,15 @@ pub(crate) async fn add_share(share: pb::CatalogRecord, how: &Changing) -> Resul
     let mut changed = make_change(&cluster, Change::Add(share), how.dry_run).await?;
     if !how.dry_run {
         let unknown = |error| vec![format!("cannot tell whether '{name}' needs a fence, so run tenure doctor: {error}")];
-        changed.warnings.extend(warnings(&cluster, &name).await.unwrap_or_else(unknown));
+        let mut found = warnings(&cluster, &name).await.unwrap_or_else(unknown);
+        // A node tells a share's storage only once the node serves the share.
+        if found.is_empty() && changed.warnings.iter().any(|warning| warning.contains("does not serve share")) {
+            found.push(format!(
+                "on cluster storage, '{name}' needs a fence, which tenure doctor checks once the share is served; for CephFS, \
+                 run tenure fence setup once on each node"
+            ));
+        }
+        changed.warnings.extend(found);
     }
     print(&changed, how.remote.output)?;
     changed.end()
