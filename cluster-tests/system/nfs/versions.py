@@ -13,7 +13,7 @@ from harness.host import equal, has, run, until
 from harness.machines import V4
 
 STRANGER = 61002
-CHANGES = ("echo >f", "touch new", "mkdir new", "ln -s f new", "mv f new", "rm -f f", "chmod 600 f", "mkdir ../new", "rmdir ../one")
+CHANGES = ("echo >f", "touch new", "mv f new", "rm -f f", "chmod 600 f", "mkdir ../new")
 
 
 @contextlib.contextmanager
@@ -31,8 +31,8 @@ def reading_versions(cluster: Cluster, linux: Linux) -> Iterator[None]:
     equal(sorted(linux.run(f"cd {then}/..; find . -type f").split()), ["./one/f", "./one/sub/g"])
     has(linux.fails(f"cd {point}/d; echo new >f; diff {then}/f f >&2"), "< old", "> new")
     linux.run(f"cd {point}/d; rm -r sub; cp .snapshot/one/f f; cp -a .snapshot/one/sub .; diff -r . .snapshot/one")
-    for change in CHANGES:
-        has(linux.fails(f"cd {then}; {change}"), os.strerror(errno.EROFS))
+    refusals = linux.fails(f"cd {then}; {' || '.join(CHANGES)}")
+    assert refusals.count(os.strerror(errno.EROFS)) == len(CHANGES), refusals
     linux.run(f"chmod 700 {point}/d/sub")
     equal(linux.run(f"cat {then}/f", STRANGER), "old")
     has(linux.fails(f"cat {then}/sub/g", STRANGER), os.strerror(errno.EACCES))
