@@ -85,7 +85,7 @@ pub(crate) async fn run(verb: Share) -> Result<(), Failure> {
             let (cluster, share) = (cluster(&named.how.remote)?, record(Kind::Share, &named.name, settings));
             let mut changed = make_change(&cluster, Change::Add(share), named.how.dry_run).await?;
             if !changed.dry_run {
-                changed.warnings.extend(unfenced::warnings(&cluster, &named.name).await);
+                unfenced::warn(&cluster, &named.name, &mut changed.warnings).await;
             }
             print(&changed, named.how.remote.output)?;
             changed.end()

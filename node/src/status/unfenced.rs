@@ -14,8 +14,21 @@ use crate::config::FenceCommands;
 const DECIDED_WITHIN: Duration = Duration::from_secs(5);
 const ASK_EVERY: Duration = Duration::from_millis(200);
 
-/// One warning for each reason why nodes have no fence for a new share.
-pub(crate) async fn warnings(cluster: &Admin, name: &str) -> Vec<String> {
+/// Adds to the warnings of the change that has added a share.
+pub(crate) async fn warn(cluster: &Admin, name: &str, of_change: &mut Vec<String>) {
+    let found = warnings(cluster, name).await;
+    // A node tells a share's storage only once the node serves the share.
+    if found.is_empty() && of_change.iter().any(|warning| warning.contains("does not serve share")) {
+        of_change.push(format!(
+            "on cluster storage, '{name}' needs a fence, which tenure doctor checks once the share is served; for CephFS, \
+             run tenure fence setup once on each node"
+        ));
+    }
+    of_change.extend(found);
+}
+
+/// One warning for each reason why nodes have no fence for a share.
+async fn warnings(cluster: &Admin, name: &str) -> Vec<String> {
     let addresses = match nodes::members(cluster).await {
         Ok((_, addresses)) => addresses,
         Err(error) => return vec![format!("cannot tell whether '{name}' needs a fence, so run tenure doctor: {error}")],

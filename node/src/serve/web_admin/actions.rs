@@ -159,7 +159,7 @@ async fn change(visit: &Visit<'_>, form: &Fields) -> Result<Html, Status> {
     let request = pb::ChangeCatalogRequest { id: form.id, dry_run: false, change: Some(change) };
     let mut changed = visit.site.service.change_catalog(Request::new(request)).await?.into_inner();
     if kind == Kind::Share && form.get("action") == "add" {
-        changed.warnings.extend(unfenced::warnings(&visit.site.node().others, name).await);
+        unfenced::warn(&visit.site.node().others, name, &mut changed.warnings).await;
     }
     let lagging =
         changed.lagging.iter().map(|node| format!("{node} has not confirmed the change, and may serve clients without it"));
