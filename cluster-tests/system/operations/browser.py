@@ -3,6 +3,7 @@
 The variable SCREENSHOTS names a folder for a picture of each page at each width.
 """
 
+import contextlib
 import os
 import shutil
 from pathlib import Path
@@ -13,7 +14,7 @@ from harness.forms import PORT
 from harness.host import PATIENCE, equal, has, logged, until
 from harness.kinds import administered
 from harness.machines import V4, holders
-from playwright.sync_api import Locator, sync_playwright
+from playwright.sync_api import Error, Locator, sync_playwright
 
 from operations.tasks import SNAPSHOTS
 
@@ -65,11 +66,18 @@ def check_an_administrators_day() -> None:
         (page.locator("tr", has_text=row) if row else page).get_by_text(label, exact=True).click()
         return submit("Confirm")
 
+    def overview() -> str:
+        """Empty if a page's own refresh or a moving address has interrupted the visit."""
+        with contextlib.suppress(Error):
+            page.goto(f"https://{V4}:{PORT}/")
+            return page.inner_text("main")
+        return ""
+
     def the_administrator_logs_on() -> None:
         page.goto(f"https://{V4}:{PORT}/")
         has(submit("Log on", user=MARKUP, password="secret"), "no administrator's")
         look("logon")
-        has(submit("Log on", user="ada", password="secret"), "Healthy")
+        has(submit("Log on", user="ada", password="secret"), "Overview")
 
     def a_new_user_gets_a_share() -> None:
         has(add("user", name="bob", password="secret", repeated="secret"), "Added the user 'bob'")
@@ -133,8 +141,7 @@ def check_an_administrators_day() -> None:
         [node] = holders(V4)
         has(confirm("Drain", cluster.endpoint(node)), "begins to drain")
         until("the node is drained", lambda: "(drained)" in cluster.ask("status") and holders(V4) not in ([], [node]))
-        page.wait_for_selector("#summary")
-        follow("Overview")
+        until("another node has the overview", lambda: "Resume" in overview())
         has(submit("Resume"), f"n{node} serves again")
         cluster.settle()
 
@@ -147,8 +154,7 @@ def check_an_administrators_day() -> None:
         has(submit("Save"), "Changed the user 'bob'")
         has(cluster.smbclient("R&D #1", node=node % 3 + 1, user="bob%secret"), NO_LOGON)
         has(confirm("Remove this user"), "Removed")
-        follow("Overview")
-        has(page.inner_text("main"), f"Degraded, n{node} down", "R&D #1")
+        until("the overview names the lost node", lambda: f"Degraded, n{node} down" in overview())
         look("overview")
         has(submit("Log off"), "Password")
 

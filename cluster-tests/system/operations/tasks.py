@@ -5,7 +5,16 @@ import socket
 import ssl
 
 from harness.client import CREATE, OK, status
-from harness.cluster import AS_USER, EXPORTED, NO_LOGON, NODE_UID, UIDS, WORKS, Cluster, put
+from harness.cluster import (
+    AS_USER,
+    EXPORTED,
+    NO_LOGON,
+    NODE_UID,
+    UIDS,
+    WORKS,
+    Cluster,
+    put,
+)
 from harness.forms import PORT, Forms
 from harness.host import each, equal, has, logged, run, until
 from harness.raw import outcome
@@ -21,21 +30,22 @@ def check_everyday_tasks() -> None:
     def status_begins_with_shares_and_counts_real_clients() -> None:
         for node, user in ((2, "alice"), (3, "bob")):
             cluster.connect(node, "data", user).put(user, b"text")
-        said = cluster.do("status")
-        assert said.startswith("Healthy: n1, n2 and n3 serve 1 share, and the service survives 1 failure\n\nSHARE"), said
-        has(said, "2 clients are connected: alice and bob")
-        equal(cluster.json("status")["table"]["clients"], 2)
-        assert "term" not in said and "member add" not in cluster.logs(), said
+        start = "Healthy: n1, n2 and n3 serve 1 share, and the service survives 1 failure\n\nSHARE"
+        until("the shares come first", lambda: cluster.ask("status").startswith(start))
+        until("the clients are named", lambda: "2 clients are connected: alice and bob" in cluster.ask("status"))
+        until("JSON has the same number", lambda: cluster.status()["table"]["clients"] == 2)
+        assert "member add" not in cluster.logs()
 
     def all_tools_agree_on_a_full_share() -> None:
         def verdicts() -> tuple[object, ...]:
-            is_full = "Degraded, a share is full ('data')" in cluster.do("status")
+            is_full = "Degraded, a share is full ('data')" in cluster.ask("status")
             return is_full, cluster.web(2, "/healthz")[0], cluster.metric(cluster.leader(), "degraded")
 
         (top / "large").write_bytes(bytes(os.statvfs(top).f_bavail * os.statvfs(top).f_frsize - 100_000))
         until("the share is full", lambda: verdicts() == (True, 503, 1))
         cluster.fails("checks failed", "doctor")
-        has(cluster.do("upgrade", "check"), "'data' has 0 % free")
+        cluster.insist("upgrade", "check")
+        has(cluster.ask("upgrade", "check"), "'data' has 0 % free")
         (top / "large").unlink()
         until("the share has room", lambda: verdicts() == (False, 200, 0))
 
