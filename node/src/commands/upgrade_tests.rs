@@ -87,7 +87,7 @@ fn no_node_may_stop_while_one_alone_has_a_share_or_an_address() {
     let three = [(1, "0.9.0", 1), (2, "0.9.0", 1), (3, "0.9.0", 1)];
     let served_up_to = |last| {
         judged(&three, |answer| {
-            answer.shares = vec![pb::ShareStatus { name: "a".to_owned(), served: answer.node <= last, ..Default::default() }]
+            answer.shares = vec![pb::ShareStatus { name: "a".to_owned(), served: answer.node <= last, ..Default::default() }];
         })
     };
     assert_eq!([1, 2, 3].map(|last| served_up_to(last).verdict), [Verdict::Bad, Verdict::Warning, Verdict::Ok]);

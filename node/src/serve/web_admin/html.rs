@@ -58,7 +58,7 @@ macro_rules! html {
 pub(super) use html;
 
 pub(super) fn cells(row: Vec<String>) -> Vec<Html> {
-    row.iter().map(|cell| crate::output::printable(cell).into()).collect()
+    row.into_iter().map(|cell| crate::output::printable(&cell).into()).collect()
 }
 
 /// A table with columns as on the status page, or the sentence `if_empty`.

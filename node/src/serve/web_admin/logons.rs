@@ -142,7 +142,9 @@ impl CatalogNode {
         let end = |draft: &mut Draft| {
             let mut logons = draft.all(Kind::WebLogon);
             logons.retain(|logon| logon.text("user").is_some_and(|own| lease::case::same(own, user)));
-            logons.iter().for_each(|logon| draft.delete(Kind::WebLogon, &logon.name));
+            for logon in logons {
+                draft.delete(Kind::WebLogon, &logon.name);
+            }
         };
         self.update_logons(end).await
     }
@@ -162,13 +164,13 @@ mod tests {
 
     #[test]
     fn a_machine_that_guesses_waits_and_keeps_no_other_out() {
-        let (guesses, now, [guesser, other]) =
+        let (guesses, now, [eager, other]) =
             (Guesses::default(), Instant::now(), [1, 2].map(|last| IpAddr::from([10, 0, 0, last])));
-        assert_eq!((0..50).filter(|_| guesses.admit(guesser, now)).count(), GUESSES_MAX as usize);
+        assert_eq!((0..50).filter(|_| guesses.admit(eager, now)).count(), GUESSES_MAX as usize);
         for _ in 0..50 {
             assert!(guesses.admit(other, now));
             guesses.note_success(other);
         }
-        assert!(guesses.admit(guesser, now + GUESSES_COUNT_FOR));
+        assert!(guesses.admit(eager, now + GUESSES_COUNT_FOR));
     }
 }

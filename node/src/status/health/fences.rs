@@ -14,7 +14,7 @@ pub(super) fn of_node(described: &pb::DescribeFencingResponse) -> Vec<Finding> {
     }
     let mut findings = Vec::new();
     let mut say = |verdict, check, found: String| {
-        findings.push(Finding::of_node(verdict, described.node, check, found.clone()).with_notice(found))
+        findings.push(Finding::of_node(verdict, described.node, check, found.clone()).with_notice(found));
     };
     for ((protected, how, warning), names) in alike {
         let names = some_of(names);
