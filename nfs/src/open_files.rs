@@ -34,19 +34,21 @@ impl Life {
 
     /// None if the open's share was removed.
     fn listed(&self, client: &Client, file: FileKey, part: &Part) -> Option<ListedOpen> {
-        let (shares, path) = (&self.service.shares, part.open.as_ref().map(|open| open.path().to_string()));
-        // The table's paths begin at the top of the volume.
-        let share = if path.is_some() { shares.with_id(part.share) } else { shares.of_volume(file.volume) }?;
+        let path = match &part.open {
+            Some(open) => format!("{}\\{}", open.share.listed_top(), open.path()),
+            // The table's paths begin at the top of the volume.
+            None => format!("{}\\", self.service.shares.of_volume(file.volume)?.config().name),
+        };
         let entry = pb::OpenFileEntry {
             id: part.id.get(),
             user: self.user_of(part).unwrap_or_else(|| format!("nfs:{}", client.address())),
-            path: format!("{}\\{}", share.config().name, path.as_deref().unwrap_or_default()),
+            path,
             access: Part::rights(part.access).bits(),
             address: client.address().to_string(),
             node: 0,
             is_nfs: true,
         };
-        Some(ListedOpen { entry, unnamed: path.is_none().then_some(file) })
+        Some(ListedOpen { entry, unnamed: part.open.is_none().then_some(file) })
     }
 
     /// The opener's name. None for an open that another node has made.

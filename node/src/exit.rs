@@ -56,6 +56,10 @@ impl Failure {
 impl From<AdminError> for Failure {
     fn from(error: AdminError) -> Failure {
         match error {
+            // The role admin may run every command, but a node refuses calls that it does not know.
+            AdminError::Refused(why) if why.contains("says admin, who may not call") => Failure::Refused(
+                "the node runs an older version, which lacks this command: tenure upgrade check shows the versions".to_owned(),
+            ),
             AdminError::Refused(why) => Failure::Refused(why),
             AdminError::Invalid(why) => Failure::Usage(why),
             AdminError::Unavailable(_) | AdminError::Unknown(_) => Failure::Unavailable(error.to_string()),

@@ -247,8 +247,11 @@ impl ClusterReport {
         if self.members.len() == 1 {
             return Ok(());
         } else if !others.any(|member| member.up && !member.is_drained()) {
-            let why = "every other node is drained or down (tenure node resume n1)";
-            return Err(Failure::Refused(format!("{node} is the last node that serves: {why}")));
+            let drained = self.members.iter().find(|member| member.is_drained());
+            let advice = drained.map(|member| format!(" (tenure node resume {})", member.node)).unwrap_or_default();
+            return Err(Failure::Refused(format!(
+                "{node} is the last node that serves: every other node is drained or down{advice}"
+            )));
         }
         // A share that no other node lists cannot move, and must not prevent maintenance for good.
         let is_lost = |share: &&ClusterShare| share.served_by == [node] && !share.not_served_by.is_empty();

@@ -16,7 +16,7 @@ from harness.cluster import (
     put,
 )
 from harness.forms import PORT, Forms
-from harness.host import each, equal, has, logged, run, until
+from harness.host import each, equal, has, logged, output, run, until
 from harness.raw import outcome
 from harness.raw_nfs import Nfs
 
@@ -60,6 +60,8 @@ def check_everyday_tasks() -> None:
         equal(open_files(), [("f1", "alice", "SMB"), ("f2", "alice", "SMB"), ("f3", "bob", "SMB"), ("n", "alice", "NFS")])
         equal([open_files("--user", "BOB"), open_files(r"\\nas\DATA\f3")], [[("f3", "bob", "SMB")]] * 2)
         assert cluster.json("file", "list", "--limit", "3")["more"]
+        equal(open_files("--user", "nfs:127.0.0.1"), [("n", "alice", "NFS")])
+        until("file who takes the listed path", lambda: "bob" in cluster.ask("file", "who", "data/f3"))
         cluster.fails("there is no share 'date'", "file", "list", "date")
         cluster.fails("name the user", "session", "end", "--user", " ", "--yes")
         has(cluster.do("session", "end", "--user", "Alice", "--yes", on=3), "Ended 3 SMB sessions and 1 NFS or durable open")
@@ -94,6 +96,9 @@ def check_everyday_tasks() -> None:
         os.chown(cluster.root / "homes", NODE_UID, NODE_UID)
         cluster.open_share("homes", path="homes/%U")
         equal([one["home"] for one in cluster.json("share", "usage")["folders"]], [None, *homes])
+        put(cluster.root / "homes/bob", None)
+        with cluster.connect(2, "homes", "bob").open("notes", CREATE):
+            equal(open_files("homes/bob"), [("bob/notes", "bob", "SMB")])
 
     def the_pages_admit_only_administrators() -> None:
         with socket.socket() as probe:
@@ -139,6 +144,15 @@ def check_everyday_tasks() -> None:
         with socket.socket() as probe:
             assert probe.connect_ex((cluster.host(3), 443)) != 0
 
+    def a_mount_that_turns_read_only_is_bad() -> None:
+        os.chown(frozen := put(cluster.root / "frozen", None), NODE_UID, NODE_UID)
+        run("mount", "--bind", frozen, frozen)
+        cluster.open_share("frozen")
+        # The kernel refuses while a node has a file open for writing.
+        until("the mount is read-only", lambda: not output("mount", "-o", "remount,ro,bind", frozen))
+        until("status says so", lambda: "BAD: n2 serves share 'frozen', but its mount has turned read-only" in cluster.ask("status"))
+        cluster.do("share", "remove", "frozen")
+
     def a_command_asks_another_node() -> None:
         cluster.kill(1)
         until("another node answers", lambda: "Degraded, n1 down: n2 and n3 serve" in cluster.ask("status", on=1))
@@ -163,5 +177,6 @@ def check_everyday_tasks() -> None:
             each_home_is_listed_once,
             the_pages_admit_only_administrators,
             the_pages_take_an_own_certificate,
+            a_mount_that_turns_read_only_is_bad,
             a_command_asks_another_node,
         )

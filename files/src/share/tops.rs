@@ -3,7 +3,18 @@
 use storage::Error::{AccessDenied, NotDirectory, NotFound, PathNotFound};
 use storage::{Name, SmbPath, Volume};
 
+use super::Share;
 use crate::rules::is_variable;
+
+impl Share {
+    /// The top of this view in a list for administrators: `projects`, or `homes\alice`.
+    #[doc(hidden)]
+    pub fn listed_top(&self) -> String {
+        let config = self.config();
+        let home = config.top.iter().zip(&self.live().view.top).skip_while(|(written, _)| !is_variable(written));
+        home.fold(config.name.clone(), |top, (_, name)| format!("{top}\\{name}"))
+    }
+}
 
 /// The paths of the matching entries in these folders. The call blocks.
 pub(crate) fn entries_in(

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 
 use super::{Registration, Share};
-use crate::shares::Slot;
+use crate::shares::{Shares, Slot};
 
 /// The subject of a warning. A share has at most one warning for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Concern {
     Mount,
+    ReadOnly,
     Size,
     QuotaUsage,
     Quotas,
@@ -30,7 +31,18 @@ impl Warnings {
     }
 }
 
+impl Shares {
+    /// The warning about a mount that has turned read-only, as ext4 does after an error.
+    #[doc(hidden)]
+    pub const TURNED_READ_ONLY: &str = "its mount has turned read-only, so clients cannot write";
+}
+
 impl Slot {
+    pub(crate) fn warn_of_read_only_mount(&self, has_turned: bool) {
+        let warning = (has_turned && !self.config().read_only).then(|| Shares::TURNED_READ_ONLY.to_owned());
+        self.served_now().inspect(|share| share.warn(Concern::ReadOnly, warning));
+    }
+
     /// Sets or ends the warning that NFS clients cannot reach the share through this node.
     #[doc(hidden)]
     pub fn warn_of_nfs(&self, warning: Option<String>) {

@@ -276,6 +276,8 @@ impl Supervisor<'_> {
     /// None if the file system does not tell.
     async fn space(&self, folder: &Folder) -> Option<pb::ShareSpace> {
         let all = self.on_path(|path| Ok(rustix::fs::statvfs(path)?)).await.ok()?;
+        self.slot
+            .warn_of_read_only_mount(all.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY) && !folder.abilities.read_only);
         let bytes = |units: u64| units.saturating_mul(all.f_frsize);
         // CephFS has no limit of inodes. It reports the number of its files, and none or all as free.
         let inodes = if folder.abilities.declared.lacks_inode_limit { 0 } else { all.f_files };

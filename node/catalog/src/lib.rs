@@ -63,6 +63,7 @@ pub enum Refusal {
 impl From<Refusal> for tonic::Status {
     fn from(refusal: Refusal) -> tonic::Status {
         match refusal {
+            Refusal::Invalid(why) if why.ends_with('?') => tonic::Status::invalid_argument(why + " Nothing was changed"),
             Refusal::Invalid(why) => tonic::Status::invalid_argument(why + ". Nothing was changed"),
             Refusal::Conflict(why) => tonic::Status::failed_precondition(why + ". Nothing was changed"),
         }

@@ -111,6 +111,12 @@ fn reach(node: u64, probed: &pb::ProbePeersResponse) -> Vec<Finding> {
     let found = |peer: &pb::ProbedPeer| {
         let other = NodeId::new(peer.node);
         match peer.round_trip_us.map(Duration::from_micros) {
+            None if peer.error.contains("Connection refused") => Finding::of_node(
+                Verdict::Bad,
+                node,
+                "network",
+                format!("cannot reach {other}: no node runs there (connection refused)"),
+            ),
             None => Finding::of_node(Verdict::Bad, node, "network", format!("cannot reach {other}: {}", peer.error)),
             Some(took) => {
                 let verdict = if took > SLOW { Verdict::Warning } else { Verdict::Ok };

@@ -14,7 +14,7 @@ use tenure_sdk::Admin;
 use super::catalog::{CHANGE_WITHIN, cluster_for_secrets, read_text};
 use super::remote::{Remote, cluster};
 use crate::exit::Failure;
-use crate::output::{Report, print, table};
+use crate::output::{Report, print, some_of, table};
 use crate::status::nodes;
 
 /// The subcommands of `tenure web`.
@@ -90,8 +90,12 @@ pub(crate) async fn run(verb: &Web) -> Result<(), Failure> {
     }
     let report = describe(&cluster).await?;
     print(&report, remote.output)?;
-    let is_unserved = report.enabled && report.nodes.iter().all(|node| node.url.is_none());
-    if is_unserved { Err(Failure::Refused("no node serves the pages".to_owned())) } else { Ok(()) }
+    let lacking = some_of(report.nodes.iter().filter(|node| node.url.is_none()).map(|node| &node.node));
+    if report.enabled && !lacking.is_empty() {
+        Err(Failure::Refused(format!("the pages are on, but not served by {lacking}")))
+    } else {
+        Ok(())
+    }
 }
 
 impl Enable {

@@ -20,6 +20,22 @@ pub(crate) struct Named {
 
 /// Asks the nodes' shares and the lease table. The table alone knows the files of other SMB servers, and those that were deleted on the host.
 pub(crate) async fn named(cluster: &Admin, written: &str, stale: bool) -> Result<Named, Failure> {
+    match as_written(cluster, written, stale).await {
+        // `tenure file list` writes the share's name before the path.
+        Err(missing @ Failure::Refused(_))
+            if written.contains(['/', '\\']) && file_path::is_relative(&file_path::parse(written)?) =>
+        {
+            as_written(cluster, &format!("//cluster/{written}"), stale)
+                .await
+                .ok()
+                .filter(|named| !named.existing.is_empty())
+                .ok_or(missing)
+        }
+        found => found,
+    }
+}
+
+async fn as_written(cluster: &Admin, written: &str, stale: bool) -> Result<Named, Failure> {
     let asked = file_path::parse(written)?;
     let by_name = async |name: &str| match name {
         "" => Ok(pb::WhoHasFileResponse::default()),

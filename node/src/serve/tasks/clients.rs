@@ -24,8 +24,16 @@ const OPENS_PER_PAGE: u32 = 5000;
 const PAGE_WITHIN: Duration = Duration::from_secs(4);
 const CLOSED_AT_ONCE: usize = 16;
 
+/// The start of an NFS client's name in the list of sessions, before its address.
+const NFS_CLIENT: &str = "nfs:";
+
+fn is_of_nfs_client(name: &str, open: &pb::OpenFileEntry) -> bool {
+    open.is_nfs && name.strip_prefix(NFS_CLIENT) == Some(&open.address)
+}
+
 fn is_wanted(wanted: &pb::ListOpenFilesRequest, open: &pb::OpenFileEntry) -> bool {
-    open.id > wanted.after && means_user(wanted.user.trim(), &open.user) && is_at_or_below(&wanted.below, &open.path)
+    let is_of_user = means_user(wanted.user.trim(), &open.user) || is_of_nfs_client(wanted.user.trim(), open);
+    open.id > wanted.after && is_of_user && is_at_or_below(&wanted.below, &open.path)
 }
 
 fn page_size(wanted: &pb::ListOpenFilesRequest) -> usize {
@@ -80,7 +88,7 @@ impl CatalogNode {
     /// A sentence on a member that has not answered. None if the member serves no clients.
     async fn missing_clients_warning(&self, member: &MemberStatus, members: &[MemberStatus], why: &str) -> Option<String> {
         let may_serve = self.may_serve(member.node, members.iter().map(|member| member.node).collect(), true).await;
-        may_serve.then(|| format!("the clients of {} are left out: {why}", member.node))
+        may_serve.then(|| format!("sessions or open files of {} may be left out: {why}", member.node))
     }
 
     /// Reads `share/folder`, a UNC path or an `smb://` address. Fails if there is no such share.
@@ -88,7 +96,11 @@ impl CatalogNode {
         let parsed = file_path::parse(written).map_err(|failure| Status::invalid_argument(failure.to_string()))?;
         let path = format!("{}/{}", parsed.share, parsed.path);
         if let Some(share) = path.split(['/', '\\']).find(|name| !name.is_empty()) {
-            self.share_named(share).await?;
+            let advise = |status: Status| match status.code() == Code::NotFound {
+                true => Status::not_found(format!("{}. Write the path as SHARE/FOLDER", status.message())),
+                false => status,
+            };
+            self.share_named(share).await.map_err(advise)?;
         }
         Ok(path)
     }
@@ -154,7 +166,7 @@ impl CatalogNode {
         let connected = connected.chain(&in_browsers).map(String::as_str).collect();
         // A local user who is not connected must not be taken for a namesake in a domain.
         let is_local = self.front().is_some_and(|front| front.users.identity(name).is_some());
-        let user = if is_local { name } else { meant_user(name, &connected)? }.to_owned();
+        let user = if is_local || name.starts_with(NFS_CLIENT) { name } else { meant_user(name, &connected)? }.to_owned();
         let is_meant = |own: &str, address: &str| case::same(own, &user) && from.is_none_or(|from| ip_of(address) == Some(from));
         sessions.retain(|(_, session)| is_meant(&session.user, &session.address));
         self.end_sessions(&sessions).await?;
@@ -162,8 +174,11 @@ impl CatalogNode {
         if browser_logons > 0 {
             self.end_browser_logons(&user).await?;
         }
-        let ids: Vec<OpenId> =
-            opens.iter().filter(|open| is_meant(&open.user, &open.address)).map(|open| OpenId::new(open.id)).collect();
+        let ids: Vec<OpenId> = opens
+            .iter()
+            .filter(|open| is_meant(if is_of_nfs_client(name, open) { name } else { &open.user }, &open.address))
+            .map(|open| OpenId::new(open.id))
+            .collect();
         let (mut closing, mut opens_without_session) =
             (stream::iter(ids).map(|id| self.close(id)).buffer_unordered(CLOSED_AT_ONCE), 0);
         while let Some(closed) = closing.next().await {
