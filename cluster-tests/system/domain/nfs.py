@@ -37,6 +37,8 @@ while not os.path.exists("/run/stop"):
     os.fsync(file)
     fcntl.lockf(file, fcntl.LOCK_UN)
     rounds += 1
+# Python drops the handler while it exits, and the signal would then kill it.
+signal.setitimer(signal.ITIMER_REAL, 0)
 print(rounds)
 """
 

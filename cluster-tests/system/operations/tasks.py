@@ -60,7 +60,7 @@ def check_everyday_tasks() -> None:
         equal(open_files(), [("f1", "alice", "SMB"), ("f2", "alice", "SMB"), ("f3", "bob", "SMB"), ("n", "alice", "NFS")])
         equal([open_files("--user", "BOB"), open_files(r"\\nas\DATA\f3")], [[("f3", "bob", "SMB")]] * 2)
         assert cluster.json("file", "list", "--limit", "3")["more"]
-        equal(open_files("--user", "nfs:127.0.0.1"), [("n", "alice", "NFS")])
+        equal(open_files("--user", "nfs:127.0.0.20"), [("n", "alice", "NFS")])
         until("file who takes the listed path", lambda: "bob" in cluster.ask("file", "who", "data/f3"))
         cluster.fails("there is no share 'date'", "file", "list", "date")
         cluster.fails("name the user", "session", "end", "--user", " ", "--yes")
