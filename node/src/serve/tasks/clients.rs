@@ -96,9 +96,9 @@ impl CatalogNode {
         let parsed = file_path::parse(written).map_err(|failure| Status::invalid_argument(failure.to_string()))?;
         let path = format!("{}/{}", parsed.share, parsed.path);
         if let Some(share) = path.split(['/', '\\']).find(|name| !name.is_empty()) {
-            let advise = |status: Status| match status.code() == Code::NotFound {
-                true => Status::not_found(format!("{}. Write the path as SHARE/FOLDER", status.message())),
-                false => status,
+            let advise = |status: Status| {
+                let advice = if status.code() == Code::NotFound { ". Write the path as SHARE/FOLDER" } else { "" };
+                Status::new(status.code(), format!("{}{advice}", status.message()))
             };
             self.share_named(share).await.map_err(advise)?;
         }
