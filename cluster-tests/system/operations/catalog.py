@@ -94,7 +94,7 @@ def check_the_files_move_into_the_catalog() -> None:
             writer.goes_on()
             equal(len(writer.connected), 1)
         after = json.loads(cluster.do("user", "list", "--config", cluster.config(1), "-o", "json"))["users"]
-        equal(after, [user | {"uid": None, "gid": None} for user in json.loads(before)["users"]])
+        equal(after, [user | {"uid": None, "gid": None, "disabled": False} for user in json.loads(before)["users"]])
         has(cluster.ask("doctor"), "[[share]] in the configuration is ignored for 'share'", f"smb.users ({users}) is ignored")
         with cluster.fault("kill", 3):
             cluster.do("user", "remove", "bob", "--config", cluster.config(1))
