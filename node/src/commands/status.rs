@@ -1,6 +1,5 @@
 //! `tenure status`.
 
-use std::cmp::Reverse;
 use std::time::Duration;
 
 use clap::Args;
@@ -12,7 +11,7 @@ use crate::status::shares::ClusterShare;
 use crate::status::survey::{Survey, UP_WITHIN};
 use crate::status::{MemberReport, or_dash, sessions};
 
-/// Of more shares, the table has those that lack a node, and then the fullest.
+/// The most rows in the table of shares.
 const SHARES_MAX: usize = 25;
 /// More sessions are only counted.
 const SESSIONS_MAX: usize = 500;
@@ -66,13 +65,12 @@ async fn of_file_server(Survey { report, answers, addresses, connected }: &Surve
 }
 
 fn shares(all: &[ClusterShare]) -> String {
-    let (mut shown, mut more) = (Vec::from_iter(all), String::new());
+    let mut more = String::new();
     if all.len() > SHARES_MAX {
-        shown.sort_by_key(|share| (share.served_by.len(), Reverse(share.percent_full())));
         more = format!("\nand {} more, which --output json shows", all.len() - SHARES_MAX);
     }
     let columns = ["SHARE", "SERVED BY", "SIZE#", "FREE#", "USED#", "FENCED", "CONNECTIONS#"];
-    table(&columns, shown.into_iter().take(SHARES_MAX).map(ClusterShare::row)) + &more
+    table(&columns, ClusterShare::shown(all, SHARES_MAX).map(ClusterShare::row)) + &more
 }
 
 fn node_row(member: &MemberReport) -> Vec<String> {

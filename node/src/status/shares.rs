@@ -72,8 +72,18 @@ impl ClusterShare {
         all.into_values().collect()
     }
 
+    /// The shares for a table of `most` rows. Of too many, those with the fewest nodes come first,
+    /// and then the fullest.
+    pub(crate) fn shown(all: &[ClusterShare], most: usize) -> impl Iterator<Item = &ClusterShare> {
+        let mut shown = Vec::from_iter(all);
+        if all.len() > most {
+            shown.sort_by_key(|share| (share.served_by.len(), std::cmp::Reverse(share.percent_full())));
+        }
+        shown.into_iter().take(most)
+    }
+
     /// The used part of the share's size, rounded up.
-    pub(crate) fn percent_full(&self) -> Option<u128> {
+    fn percent_full(&self) -> Option<u128> {
         Some(100_u128.saturating_sub((u128::from(self.free_bytes?) * 100).checked_div(self.size_bytes?.into())?))
     }
 

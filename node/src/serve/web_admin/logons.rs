@@ -60,7 +60,7 @@ fn record_name(cookie: &str) -> String {
 }
 
 impl Logon {
-    /// The secret in each form. Another site can neither read it nor work it out.
+    /// The CSRF token of this logon. Another site can neither read the token nor derive it.
     pub(super) fn form_token(&self) -> String {
         digest("form", &self.cookie)
     }

@@ -1,7 +1,5 @@
 //! The first page: the cluster's health, its shares, its addresses and its nodes.
 
-use std::cmp::Reverse;
-
 use tonic::Status;
 
 use super::form::url;
@@ -30,9 +28,8 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Html, Status> {
 }
 
 fn shares(all: &[ClusterShare]) -> Html {
-    let (mut shown, mut note) = (Vec::from_iter(all), Html::default());
+    let mut note = Html::default();
     if all.len() > ROWS_MAX {
-        shown.sort_by_key(|share| (share.served_by.len(), Reverse(share.percent_full())));
         note =
             html!(r#"<p class="small">These have the fewest nodes or the least space. {} has all.</p>"#, link("/shares", "Shares"));
     }
@@ -42,7 +39,7 @@ fn shares(all: &[ClusterShare]) -> Html {
         row
     };
     let columns = ["share~", "served by", "size#", "free#", "used#", "fenced", "connections#"];
-    html!("{}{}", table(&columns, shown.into_iter().take(ROWS_MAX).map(row), "There is no share yet."), note)
+    html!("{}{}", table(&columns, ClusterShare::shown(all, ROWS_MAX).map(row), "There is no share yet."), note)
 }
 
 fn node_row(visit: &Visit<'_>, member: &MemberReport) -> Vec<Html> {
