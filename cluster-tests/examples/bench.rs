@@ -65,7 +65,8 @@ struct Arguments {
     /// Write the figures as JSON here too.
     #[arg(long)]
     json: Option<PathBuf>,
-    /// Update the rows of this page, such as docs/benchmarks.md. Needs the profile `dist` or `release`.
+    /// Update the rows of this page, such as docs/benchmarks.md. Needs the profile `dist` or
+    /// `release`.
     #[arg(long, conflicts_with = "smoke")]
     page: Option<PathBuf>,
 }

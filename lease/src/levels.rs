@@ -31,7 +31,7 @@
 /// | 23 | every node knows the options of an exported network, an NFS client's umask, and folders that a mode has closed |
 /// | 24 | a kept open that its returning client does not reconnect soon gives way; SMB opens can follow POSIX; every node serves reparse points |
 /// | 25 | no rule of the table: the nodes serve NFS with Kerberos |
-/// | 26 | no rule of the table: the nodes refuse disabled users, and serve administrators in a browser |
+/// | 26 | no rule of the table: the nodes refuse disabled users, and serve `tenure web` |
 pub const RULE_LEVEL: u32 = 26;
 
 /// From this rule level on there are disputes.

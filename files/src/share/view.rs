@@ -41,7 +41,7 @@ impl View {
         (self.uses_handles && !self.checks_whole_paths).then_some(self.top.len())
     }
 
-    /// The same user's view for previous versions, whose rules go by paths.
+    /// Derives this user's view of previous versions, whose access rules go by paths.
     pub(super) fn for_versions(&self, top: Vec<Name>) -> View {
         let (of_host, ids) = (self.of_host.lock().clone().into(), self.ids.clone());
         View { top, of_host, ids, uses_handles: self.uses_handles, checks_whole_paths: true, ..View::default() }

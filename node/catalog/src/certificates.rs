@@ -1,4 +1,5 @@
-//! The records of the cluster's authority, of its machines' certificates, and of revoked ones (docs/tls.md).
+//! The records of the cluster's authority, of its machines' certificates, and of revoked ones
+//! (docs/tls.md).
 
 use std::collections::BTreeSet;
 use std::time::Duration;

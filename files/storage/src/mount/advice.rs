@@ -1,4 +1,4 @@
-//! What an operator can do about a mount that a node refuses, for the file system at hand.
+//! Advises an operator on a mount that a node refuses. Each file system has its own advice.
 
 use std::path::Path;
 

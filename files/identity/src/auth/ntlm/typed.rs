@@ -11,7 +11,7 @@ use crate::ndr::Writer;
 const NB_COMPUTER_NAME: usize = 1;
 const NB_DOMAIN_NAME: usize = 2;
 
-/// The inputs of a response for which the node acts as both the client and the server.
+/// A logon with a typed password. The node makes both the NTLM challenge and its response.
 pub(crate) struct PasswordLogon<'a> {
     pub(crate) user: &'a str,
     pub(crate) domain: &'a str,
