@@ -211,7 +211,7 @@ impl Volume {
         if let Some(maker) = new.maker.filter(|_| bundle.is_none())
             && let Err(error) = handle.set_extra(Extra::Maker, &maker)
         {
-            tracing::debug!(target: "smb_files::create", path = %handle.path(), %error, "cannot store the CreateGuid; a replay after failover may say the file existed");
+            tracing::debug!(target: "smb_service::create::find", path = %handle.path(), %error, "cannot store the CreateGuid; a replay after failover may say the file existed");
         }
         if bundle.is_none() && record != usual {
             self.write_record(&handle.file, id, &record)?;
