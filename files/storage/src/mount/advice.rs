@@ -10,7 +10,7 @@ use super::mount_table::all_mounts;
 use super::probe::Defect::{self, InodesDiffer, NoAttributes, NoSync, StaleAttributes, StaleData, StaleNames};
 use crate::error::Error;
 
-const OF_RCLONE: &str = "a mount of rclone cannot hold a writable share, because it has no extended attributes and does not show \
+const OF_RCLONE: &str = "a mount of rclone cannot hold a share, because it has no extended attributes and does not show \
                          other mounts' changes in time: copy the files to a disk or to a cluster file system";
 
 pub(super) fn remedy(file_system: FileSystem, defect: Defect) -> &'static str {
@@ -35,7 +35,7 @@ pub(super) fn remedy(file_system: FileSystem, defect: Defect) -> &'static str {
         (Moose, StaleNames) => "mount MooseFS with mfsentrycacheto=0,mfsdirentrycacheto=0,mfsnegentrycacheto=0",
         (Moose, StaleAttributes) => "mount MooseFS with mfsxattrcacheto=0",
         (Seaweed, StaleData | StaleNames | StaleAttributes | InodesDiffer) => {
-            "no option of SeaweedFS is known to mend that, so serve the share from one node, or move it to other storage"
+            "no option of SeaweedFS is known to mend that, so use a cluster of only one node, or move the share to other storage"
         }
         (_, NoAttributes) => "mount it with user_xattr if it has that option, or move the share to other storage",
         (_, NoSync) => "mount it with sync, and without an option that turns fsync off",
