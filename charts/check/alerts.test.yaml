@@ -181,9 +181,9 @@ tests:
   - name: Shares fill, with one alert for all nodes; a share of unknown size is nothing.
     interval: 30s
     input_series:
-      - {series: 'tenure_share_free_bytes{job="nas", instance="n1", share="tight"}', values: "10x40"}
+      - {series: 'tenure_share_free_bytes{job="nas", instance="n1", share="tight"}', values: "4x40"}
       - {series: 'tenure_share_size_bytes{job="nas", instance="n1", share="tight"}', values: "100x40"}
-      - {series: 'tenure_share_free_bytes{job="nas", instance="n2", share="tight"}', values: "10x40"}
+      - {series: 'tenure_share_free_bytes{job="nas", instance="n2", share="tight"}', values: "4x40"}
       - {series: 'tenure_share_size_bytes{job="nas", instance="n2", share="tight"}', values: "100x40"}
       - {series: 'tenure_share_free_bytes{job="nas", instance="n1", share="full"}', values: "2x40"}
       - {series: 'tenure_share_size_bytes{job="nas", instance="n1", share="full"}', values: "100x40"}

@@ -166,7 +166,7 @@ groups:
           summary: The share {{ $labels.share }} of {{ $labels.job }} has {{ $value | humanizePercentage }} left.
           description: Clients cannot write to a full share. Delete files, or raise its size or that of its file system.
       - alert: TenureShareFills
-        expr: min by (namespace, job, share) (tenure_share_free_bytes / (tenure_share_size_bytes > 0)) < 0.05
+        expr: min by (namespace, job, share) (tenure_share_free_bytes / (tenure_share_size_bytes > 0)) < 0.03
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -1,8 +1,10 @@
 """An administrator's everyday commands, on three nodes that run as the package's user."""
 
 import os
+import re
 import socket
 import ssl
+import sys
 
 from harness.client import CREATE, OK, status
 from harness.cluster import (
@@ -16,7 +18,7 @@ from harness.cluster import (
     put,
 )
 from harness.forms import PORT, Forms
-from harness.host import each, equal, has, logged, output, run, until
+from harness.host import each, equal, has, logged, output, run, start, until
 from harness.raw import outcome
 from harness.raw_nfs import Nfs
 
@@ -135,14 +137,25 @@ def check_everyday_tasks() -> None:
 
     def the_pages_take_an_own_certificate() -> None:
         certificate, key = cluster.own / "web.crt", cluster.own / "web.key"
-        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=nas", "-keyout", key, "-out", certificate)
+        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "5", "-subj", "/CN=nas", "-keyout", key, "-out", certificate)
         cluster.refused("does not belong", "web", "enable", "--certificate", certificate, "--key", cluster.state(1) / "tls/tls.key")
         cluster.refused("another service", "web", "enable", "--port", "445")
         cluster.do("web", "enable", "--certificate", certificate, "--key", key, "--port", "443")
         equal(ssl.get_server_certificate((cluster.host(3), 443)), certificate.read_text())
+        has(cluster.do("doctor"), "the certificate of the administration pages expires in", "run tenure web enable")
         cluster.do("web", "disable")
+        assert "the administration pages" not in cluster.do("doctor")
         with socket.socket() as probe:
             assert probe.connect_ex((cluster.host(3), 443)) != 0
+
+    def doctor_names_a_taken_port_of_the_pages() -> None:
+        other = start(cluster.own / "other.log", sys.executable, "-u", "-m", "http.server", "--bind", cluster.host(2), str(PORT))
+        logged((cluster.own / "other.log").read_text, "Serving")
+        cluster.fails("not served by n2", "web", "enable")
+        has(cluster.do("doctor"), "the administration pages are not served: cannot listen on")
+        other.kill()
+        other.wait()
+        until("n2 takes the port", lambda: "cannot listen" not in cluster.do("doctor"))
 
     def a_mount_that_turns_read_only_is_bad() -> None:
         os.chown(frozen := put(cluster.root / "frozen", None), NODE_UID, NODE_UID)
@@ -158,6 +171,8 @@ def check_everyday_tasks() -> None:
         until("another node answers", lambda: "Degraded, n1 down: n2 and n3 serve" in cluster.ask("status", on=1))
         cluster.do("user", "add", "carol", on=1)
         equal(cluster.fails("no node runs there", "status", "-e", cluster.endpoint(1), "--timeout", "1s"), 3)
+        cluster.kill(2)
+        until("no share is served without a majority", lambda: re.search(r"(?m)^data +no node ", cluster.ask("status", on=3)))
 
     with Cluster(SNAPSHOTS, user=AS_USER) as cluster:
         run("mkfs.ext4", "-q", "-I", "256", disk := cluster.own / "disk", "32M")
@@ -177,6 +192,7 @@ def check_everyday_tasks() -> None:
             each_home_is_listed_once,
             the_pages_admit_only_administrators,
             the_pages_take_an_own_certificate,
+            doctor_names_a_taken_port_of_the_pages,
             a_mount_that_turns_read_only_is_bad,
             a_command_asks_another_node,
         )

@@ -1,6 +1,7 @@
 //! `tenure doctor`: what is wrong, or will be soon.
 
 mod shares;
+mod web;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -45,6 +46,10 @@ pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
     findings.extend(shares::differences(&answers.statuses, &described));
     findings.extend(ignored_files(&connected, addresses.iter()).await);
     findings.extend(former_addresses(&connected, (&addresses, &answers.statuses), &probes).await);
+    // A node needs a majority to describe the pages, because it reads the newest catalog.
+    if report.survives_failures.is_some() {
+        findings.extend(web::check(&connected, &addresses, &answers).await);
+    }
     for (node, answer) in probes {
         match answer {
             Ok(peers) => findings.extend(reach(node, &peers)),

@@ -129,7 +129,7 @@ async fn describe(cluster: &Admin) -> Result<WebReport, Failure> {
     for (member, answer) in status.members.iter().zip(answers) {
         let unanswered =
             |error| pb::DescribeWebAdminResponse { problem: Failure::unanswered(error).to_string(), ..Default::default() };
-        let pb::DescribeWebAdminResponse { enabled, listen, fingerprint, problem } = answer.unwrap_or_else(unanswered);
+        let pb::DescribeWebAdminResponse { enabled, listen, fingerprint, problem, .. } = answer.unwrap_or_else(unanswered);
         let [fingerprint, problem] = [fingerprint, problem].map(|text| Some(text).filter(|text| !text.is_empty()));
         let url = listen.parse().ok().map(|listen: SocketAddr| match member.address.rsplit_once(':') {
             Some((host, _)) if listen.ip().is_unspecified() => format!("https://{host}:{}/", listen.port()),

@@ -93,7 +93,7 @@ async fn listen(site: &Arc<Site>, record: Option<&Record>) {
         report(pb::DescribeWebAdminResponse::default());
         return std::future::pending().await;
     };
-    let state = pb::DescribeWebAdminResponse { enabled: true, fingerprint: settings.fingerprint(), ..Default::default() };
+    let state = settings.describe();
     let open = async {
         let address = SocketAddr::new(site.node().config.smb.as_ref().ok_or(NotListening::NoUsers)?.listen.ip(), settings.port);
         let listener = TcpListener::bind(address).await.map_err(|error| NotListening::Port(address, error))?;

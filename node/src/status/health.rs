@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use raft::types::NodeId;
 use serde::Serialize;
 
-pub(crate) use self::node::{LAG_MAX, SLOW};
+pub(crate) use self::node::{LAG_MAX, SLOW, judge_expiry};
 pub(crate) use self::shares::{LISTED_MAX, works};
 pub(crate) use self::stopping::losses_by_a_stop;
 use super::ClusterReport;

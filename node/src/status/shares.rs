@@ -20,7 +20,7 @@ pub(crate) struct ClusterShare {
     pub(crate) name: String,
     /// The nodes through which clients can use the share.
     pub(crate) served_by: Vec<String>,
-    /// The nodes that list the share, and lack it or hang on it.
+    /// The nodes that list the share, but lack its folder, hang on its storage or have no majority.
     pub(crate) not_served_by: Vec<String>,
     /// The nodes that would serve the share if they were not drained.
     pub(crate) drained: Vec<String>,
@@ -70,6 +70,11 @@ impl ClusterShare {
             }
         }
         all.into_values().collect()
+    }
+
+    /// Records that no node serves the share, although nodes have its folder.
+    pub(super) fn mark_unserved(&mut self) {
+        self.not_served_by.append(&mut self.served_by);
     }
 
     /// The shares for a table of `most` rows. Of too many, those with the fewest nodes come first,

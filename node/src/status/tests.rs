@@ -1,6 +1,6 @@
 //! The sentence that an operator reads first is right for each state of a cluster.
 
-use super::{Answers, ClusterReport, FailoverReport, Health, MemberReport, Reach, TableReport, survives};
+use super::{Answers, ClusterReport, ClusterShare, FailoverReport, Health, MemberReport, Reach, TableReport, survives};
 use crate::output::Report;
 
 fn member(node: &str, role: &str, up: bool) -> MemberReport {
@@ -102,5 +102,17 @@ fn a_failover_is_told_with_how_long_it_took_and_how_long_ago_it_was() {
         report.failover = Some(FailoverReport { took_ms: 310, ago_ms });
         report.sum_up(Reach::default(), &Answers::default());
         assert!(report.summary.ends_with(&format!(", last failover {ago} ago took 310 ms")), "{}", report.summary);
+    }
+}
+
+#[test]
+fn a_share_is_served_through_an_election_but_not_without_a_majority() {
+    for (is_second_up, served_by) in [(true, "n1"), (false, "no node")] {
+        let members = vec![member("n1", "voter", true), member("n2", "voter", is_second_up), member("n3", "voter", false)];
+        let mut report = report(None, members);
+        report.shares.push(ClusterShare::default());
+        report.shares[0].served_by.push("n1".to_owned());
+        report.sum_up(Reach::default(), &Answers::default());
+        assert_eq!(report.shares[0].row()[1], served_by);
     }
 }

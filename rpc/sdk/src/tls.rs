@@ -28,6 +28,8 @@ use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
 
 use crate::dialer::{Connection, Dialer};
 use credentials::Credentials;
+#[doc(hidden)]
+pub use credentials::certificate_expiry;
 pub use credentials::trust_domain;
 pub use newcomer::{Reception, ask_as_newcomer};
 #[doc(hidden)]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::UNIX_EPOCH;
 
 use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair};
 use rpc::proto::v1 as pb;
@@ -10,6 +11,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use sha2::{Digest as _, Sha256};
 use tenure_catalog::{Draft, Kind, Record, Refusal, address_of, quoted};
+use tenure_sdk::tls::certificate_expiry;
 use time::{Duration, OffsetDateTime};
 use tokio_rustls::TlsAcceptor;
 use tonic::Status;
@@ -57,10 +59,16 @@ impl Settings {
         Record::new(Kind::Web, "").with("port", self.port).with("certificate", &self.certificate).with("key", &self.key)
     }
 
-    /// The SHA-256 that a browser shows for the certificate.
-    pub(super) fn fingerprint(&self) -> String {
-        let first = CertificateDer::from_pem_slice(self.certificate.as_bytes());
-        first.map(|der| tenure_catalog::hex(&Sha256::digest(der))).unwrap_or_default()
+    /// The certificate's SHA-256, as a browser shows it, and its expiry.
+    pub(super) fn describe(&self) -> pb::DescribeWebAdminResponse {
+        let first = CertificateDer::from_pem_slice(self.certificate.as_bytes()).ok();
+        let expiry = first.as_ref().and_then(certificate_expiry).and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+        pb::DescribeWebAdminResponse {
+            enabled: true,
+            fingerprint: first.map(|der| tenure_catalog::hex(&Sha256::digest(der))).unwrap_or_default(),
+            certificate_expires: expiry.map(|since_1970| since_1970.as_secs()),
+            ..Default::default()
+        }
     }
 
     pub(super) fn acceptor(&self) -> Result<TlsAcceptor, BadCertificate> {

@@ -31,16 +31,21 @@ pub(super) fn check_node(answer: &pb::StatusResponse, now: u64) -> Vec<Finding> 
         findings.push(finding.degrading_if_bad(Trouble::LogDiskFull, &node));
     }
     if let Some(expires) = answer.certificate_expires {
-        let (verdict, found) = match expires.checked_sub(now).map(|left| left / DAY) {
-            None => (Verdict::Bad, "expired".to_owned()),
-            Some(days @ 0..14) => (Verdict::Warning, format!("expires in {days} days")),
-            Some(days) => (Verdict::Ok, format!("expires in {days} days")),
-        };
+        let (verdict, found) = judge_expiry(expires, now);
         let notice = format!("the certificate of {node} {found}");
         let finding = Finding::new(verdict, &node, "certificate", found).with_notice(notice);
         findings.push(finding.degrading_if_bad(Trouble::CertificateExpired, &node));
     }
     findings
+}
+
+/// The verdict on a certificate, with a phrase for it. Both times are in seconds since 1970.
+pub(crate) fn judge_expiry(expires: u64, now: u64) -> (Verdict, String) {
+    match expires.checked_sub(now).map(|left| left / DAY) {
+        None => (Verdict::Bad, "expired".to_owned()),
+        Some(days @ 0..14) => (Verdict::Warning, format!("expires in {days} days")),
+        Some(days) => (Verdict::Ok, format!("expires in {days} days")),
+    }
 }
 
 #[cfg(test)]

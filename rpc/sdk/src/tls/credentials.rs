@@ -86,7 +86,7 @@ impl Credentials {
             return Err(wrong(&own, &"it names members of several clusters"));
         }
         // While authorities change there is an old one among them.
-        let last_authority = authorities.iter().filter_map(ends).max();
+        let last_authority = authorities.iter().filter_map(certificate_expiry).max();
         Ok(Credentials {
             server: Arc::new(server),
             for_newcomers: for_newcomers.map_err(|error| wrong(&key, &error))?,
@@ -94,7 +94,7 @@ impl Credentials {
             cluster,
             roles: named.into_iter().map(|(_, role)| role).collect(),
             disbelieved,
-            expires: chain.iter().filter_map(ends).chain(last_authority).min().unwrap_or(SystemTime::UNIX_EPOCH),
+            expires: chain.iter().filter_map(certificate_expiry).chain(last_authority).min().unwrap_or(SystemTime::UNIX_EPOCH),
             files,
             authorities,
             chain,
@@ -232,7 +232,10 @@ pub fn trust_domain(path: &Path) -> Result<String, TlsError> {
         .ok_or_else(names_none)
 }
 
-pub(super) fn ends(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
+/// The end of a certificate's validity. None if the certificate cannot be read.
+#[doc(hidden)]
+#[must_use]
+pub fn certificate_expiry(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     let seconds = u64::try_from(certificate.validity().not_after.timestamp()).ok()?;
     Some(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds))

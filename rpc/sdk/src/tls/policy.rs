@@ -17,7 +17,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-use super::credentials::{certificates, contents, ends, ids, named, provider};
+use super::credentials::{certificate_expiry, certificates, contents, ids, named, provider};
 use super::{Role, TlsError};
 use crate::dialer::Connection;
 
@@ -59,7 +59,7 @@ impl Peer {
             roles,
             ids: chain.first().map(ids).unwrap_or_default(),
             authority: authority.map(|authority| authority.to_vec()).unwrap_or_default(),
-            expires: chain.first().and_then(ends).unwrap_or(SystemTime::UNIX_EPOCH),
+            expires: chain.first().and_then(certificate_expiry).unwrap_or(SystemTime::UNIX_EPOCH),
         }
     }
 }
