@@ -39,6 +39,12 @@ impl Failure {
         }
     }
 
+    pub(crate) fn of_older_node() -> Failure {
+        Failure::Refused(
+            "the node runs an older version, which lacks this command: tenure upgrade check shows the versions".to_owned(),
+        )
+    }
+
     /// Fails if nodes have not done their part of a command. Each problem names one node.
     pub(crate) fn if_incomplete(problems: impl AsRef<[String]>) -> Result<(), Failure> {
         if problems.as_ref().is_empty() { Ok(()) } else { Err(Failure::Unavailable(problems.as_ref().join("; "))) }
@@ -57,9 +63,7 @@ impl From<AdminError> for Failure {
     fn from(error: AdminError) -> Failure {
         match error {
             // The role admin may run every command, but a node refuses calls that it does not know.
-            AdminError::Refused(why) if why.contains("says admin, who may not call") => Failure::Refused(
-                "the node runs an older version, which lacks this command: tenure upgrade check shows the versions".to_owned(),
-            ),
+            AdminError::Refused(why) if why.contains("says admin, who may not call") => Failure::of_older_node(),
             AdminError::Refused(why) => Failure::Refused(why),
             AdminError::Invalid(why) => Failure::Usage(why),
             AdminError::Unavailable(_) | AdminError::Unknown(_) => Failure::Unavailable(error.to_string()),

@@ -95,12 +95,15 @@ def check_snapshots_and_quotas() -> None:
         client.delete("large")
         if status(client.facts, r".recycle\alice\large") == OK:
             client.delete(r".recycle\alice\large")
-        until("the room is back", lambda: size_and_free(other)[1] > 3 * MIB)
+        # Each mount learns a folder's size by itself, and late.
+        until("the room is back", lambda: all(size_and_free(one)[1] > 3 * MIB for one in (client, other)))
         client.put("file", b"")
         fill(client, "file:one", 3)
         assert size_and_free(other)[1] <= MIB
         equal((status(fill, other, "file:two", 3), status(fill, other, "beside", 3)), (DISK_FULL, DISK_FULL))
-        cluster.do("share", "set", "homes-of", "size=64M")
+        for size, quota in (("", None), ("64M", 64 * MIB)):
+            cluster.do("share", "set", "homes-of", f"size={size}")
+            equal([one["quota_bytes"] for one in cluster.json("share", "usage", "homes-of")["folders"]], [quota])
         equal(size_and_free(cluster.connect(1, "homes-of"))[0], 64 * MIB)
 
     def a_client_sees_the_quota_of_the_folder() -> None:

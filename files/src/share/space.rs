@@ -13,7 +13,27 @@ use storage::{Handle, Quota, SmbPath, Space, Stat};
 use super::{Concern, Cost, Share};
 use crate::caller::Caller;
 use crate::error::Result;
+use crate::rules::ShareSpec;
 use crate::service::Service;
+
+/// The smallest `size` among the shares that export the same folder.
+pub(super) struct Sizes {
+    of_plain_shares: Option<u64>,
+    of_home_shares: Option<u64>,
+}
+
+impl Sizes {
+    pub(super) fn of(shares: &[Arc<ShareSpec>]) -> Sizes {
+        let least =
+            |is_personal| shares.iter().filter(|share| share.is_personal() == is_personal).filter_map(|share| share.size).min();
+        Sizes { of_plain_shares: least(false), of_home_shares: least(true) }
+    }
+
+    /// The folder's quota. A share with this exact path wins over one with `%U`.
+    pub(super) fn effective(&self) -> Option<u64> {
+        self.of_plain_shares.or(self.of_home_shares)
+    }
+}
 
 /// A limited share counts in units of this many bytes, as with Samba.
 const UNIT_BYTES: u64 = 1024;
@@ -100,15 +120,12 @@ impl Share {
         let config = self.config();
         let top = if config.is_personal() { Some(self.view.top.clone()) } else { super::top(&config.top, None) };
         let Some(top) = top.filter(|_| service.enforces_sizes() && self.volume.mount().is_of_ceph()) else { return };
-        // Several shares can have one folder. A share with that very path decides before one with %U.
-        let others = service.shares.with_top(self.volume.id(), &top);
-        let least =
-            |is_personal| others.iter().filter(|other| other.is_personal() == is_personal).filter_map(|other| other.size).min();
+        let sizes = Sizes::of(&service.shares.with_top(self.volume.id(), &top));
         *self.view.limited_to.lock() = config.size;
-        if least(false).is_none() && least(true).is_some() && !config.is_personal() {
+        if sizes.of_plain_shares.is_none() && sizes.of_home_shares.is_some() && !config.is_personal() {
             return;
         }
-        let (volume, path, size) = (self.volume.clone(), SmbPath::default().below(&top), least(false).or(least(true)));
+        let (volume, path, size) = (self.volume.clone(), SmbPath::default().below(&top), sizes.effective());
         let failure = self.run(Cost::Long, move || volume.open_existing(&path)?.limit_size(size)).await.err();
         let warning = |error| {
             format!(

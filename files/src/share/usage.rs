@@ -6,8 +6,10 @@ use futures::future::BoxFuture;
 use rpc::proto::v1 as pb;
 use storage::{Handle, Kind, Name, Quota, SmbPath, Volume};
 
+use super::space::Sizes;
 use super::{Concern, Cost, Share, possible_tops, top};
 use crate::rules::{ShareSpec, is_variable};
+use crate::shares::Shares;
 
 /// A page ends after so many homes, or after this time. Each page lists all homes, so pages are
 /// large.
@@ -39,8 +41,10 @@ fn tightest(quotas: impl IntoIterator<Item = Quota>) -> Option<Quota> {
 }
 
 /// Measures a top folder. The call blocks.
-fn measure(folder: &Handle, config: &ShareSpec) -> storage::Result<pb::FolderUsage> {
-    let (mut quotas, volume) = (folder.quotas()?, folder.volume());
+fn measure(folder: &Handle, config: &ShareSpec, sizes: &Sizes) -> storage::Result<pb::FolderUsage> {
+    // A home's stored quota may be out of date, because it changes only when its user connects.
+    let mut quotas = if config.is_personal() { folder.quotas_with_size(sizes.effective())? } else { folder.quotas()? };
+    let volume = folder.volume();
     if config.is_personal() && volume.is_unix() && !volume.mount().is_remote() {
         quotas.extend(folder.quota_of_owner()?);
     }
@@ -50,7 +54,6 @@ fn measure(folder: &Handle, config: &ShareSpec) -> storage::Result<pb::FolderUsa
     };
     let smallest = quotas.iter().min_by_key(|quota| quota.size_bytes);
     let used_bytes = counted.or(smallest.map(|quota| quota.size_bytes.saturating_sub(quota.free_bytes)));
-    // A home gets a new size as its quota only when its user connects.
     let (quota, space) = (tightest(quotas.into_iter().chain(by_key(config, counted))), folder.space()?);
     let free_bytes = space.available_units.saturating_mul(space.unit_bytes).min(quota.map_or(u64::MAX, |quota| quota.free_bytes));
     Ok(pb::FolderUsage { used_bytes, quota_bytes: quota.map(|quota| quota.size_bytes), free_bytes, ..Default::default() })
@@ -87,7 +90,11 @@ impl Share {
 
     /// The use of the share's folder. For a share with `%U`, one page of the homes.
     #[doc(hidden)]
-    pub fn usage(&self, request: &pb::ListShareUsageRequest) -> BoxFuture<'_, storage::Result<pb::ListShareUsageResponse>> {
+    pub fn usage<'a>(
+        &'a self,
+        shares: &'a Shares,
+        request: &pb::ListShareUsageRequest,
+    ) -> BoxFuture<'a, storage::Result<pb::ListShareUsageResponse>> {
         let (config, volume, after) = (self.config(), self.volume.clone(), request.after.clone());
         let most = if request.page_size == 0 { HOMES_PER_PAGE } else { request.page_size.min(HOMES_PER_PAGE) } as usize;
         Box::pin(async move {
@@ -97,18 +104,19 @@ impl Share {
                 if folders.len() == most || !folders.is_empty() && begun.elapsed() > PAGE_WITHIN {
                     return Ok(pb::ListShareUsageResponse { folders, more: true });
                 }
-                folders.extend(self.usage_of(path).await.map(|usage| pb::FolderUsage { home, ..usage }));
+                folders.extend(self.usage_of(shares, path).await.map(|usage| pb::FolderUsage { home, ..usage }));
             }
             Ok(pb::ListShareUsageResponse { folders, more: false })
         })
     }
 
     /// None if the path leads to no folder.
-    async fn usage_of(&self, path: SmbPath) -> Option<pb::FolderUsage> {
+    async fn usage_of(&self, shares: &Shares, path: SmbPath) -> Option<pb::FolderUsage> {
         let (config, volume) = (self.config(), self.volume.clone());
+        let sizes = Sizes::of(&shares.with_top(volume.id(), path.names()));
         let look = move || {
             let folder = volume.open_existing(&path)?;
-            (folder.kind() == Kind::Directory).then(|| measure(&folder, &config)).transpose()
+            (folder.kind() == Kind::Directory).then(|| measure(&folder, &config, &sizes)).transpose()
         };
         match self.run(Cost::Long, look).await {
             Ok(usage) => usage,

@@ -116,7 +116,10 @@ pub(crate) async fn run(verb: User) -> Result<(), Failure> {
 async fn set_disabled(OfUser { asked, file }: &OfUser<RecordChange>, is_disabled: bool) -> Result<(), Failure> {
     let Place::Catalog(remote) = place(file, &asked.how.remote, true)? else { return Err(needs_catalog()) };
     let setting = pb::CatalogSetting { key: key::DISABLED.name.to_owned(), values: vec![is_disabled.to_string()] };
-    catalog::set(Kind::User, name_of(&asked.name), vec![setting], &Changing { dry_run: asked.how.dry_run, remote }).await
+    match catalog::set(Kind::User, name_of(&asked.name), vec![setting], &Changing { dry_run: asked.how.dry_run, remote }).await {
+        Err(Failure::Usage(why)) if why.contains("there is no key 'disabled'") => Err(Failure::of_older_node()),
+        result => result,
+    }
 }
 
 /// The file that is named, or the configured one until the node has seen `tenure import files`. Otherwise the catalog.

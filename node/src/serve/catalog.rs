@@ -1,6 +1,7 @@
 //! The catalog in a running node: changes through the log, and the SMB server that follows them.
 
 mod activity;
+mod barred_users;
 mod budget;
 mod change;
 mod console;

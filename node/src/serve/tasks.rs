@@ -9,6 +9,7 @@ use std::time::Duration;
 use lease::MANAGEMENT_SINCE;
 use raft::MemberStatus;
 use raft::types::NodeId;
+use rpc::AuditedCommand;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::admin_service_server::AdminService as _;
 use rpc::proto::v1::management_service_server::ManagementService;
@@ -82,13 +83,14 @@ impl CatalogNode {
     }
 
     /// Has this node do a task on a share, or else the first member that serves the share.
-    async fn run_where_served(&self, task: Task, within: Duration) -> Result<Done, Status> {
+    /// The task has to be safe to repeat. Also returns the member that has done it.
+    async fn run_where_served(&self, task: Task) -> Result<(Done, MemberStatus), Status> {
         let mut members = self.members().await?;
         members.sort_by_key(|member| member.node != self.config.node);
         let mut silent = String::new();
         for member in &members {
-            match self.run_at(member, task.clone(), within).await {
-                Ok(Some(done)) => return Ok(done),
+            match self.run_at(member, task.clone(), TASK_WITHIN).await {
+                Ok(Some(done)) => return Ok((done, member.clone())),
                 Ok(None) => {}
                 Err(status)
                     if matches!(status.code(), Code::Unavailable | Code::Unimplemented) && member.node != self.config.node =>
@@ -101,11 +103,26 @@ impl CatalogNode {
         Err(Status::failed_precondition(format!("no node serves the share now{silent}: tenure doctor says why")))
     }
 
+    /// Asks only one member, because `snapshots.remove` keeps running if its node is killed.
+    async fn delete_snapshot(&self, request: pb::DeleteShareSnapshotRequest) -> Result<pb::DeleteShareSnapshotResponse, Status> {
+        let listing = Task::ListSnapshots(pb::ListShareSnapshotsRequest { share: request.share.clone() });
+        let (_, member) = self.run_where_served(listing).await?;
+        match self.run_at(&member, Task::DeleteSnapshot(request), SNAPSHOT_WITHIN).await {
+            Ok(Some(Done::Deleted(deleted))) => Ok(deleted),
+            Ok(Some(_)) => Err(wrong_answer()),
+            Ok(None) => Err(Status::failed_precondition(format!("{} has just stopped serving the share: try again", member.node))),
+            // Callers take DEADLINE_EXCEEDED to mean that the outcome is unknown.
+            Err(status) if status.code() == Code::Unavailable => Err(Status::deadline_exceeded(status.message())),
+            Err(status) => Err(status),
+        }
+    }
+
     async fn own_usage(&self, request: &pb::ListShareUsageRequest) -> Result<Option<pb::ListShareUsageResponse>, Status> {
         let record = self.share_named(&request.share).await?;
-        let slot = self.front().and_then(|front| front.shares.named(&record.name)).filter(|slot| slot.is_working());
+        let Some(front) = self.front() else { return Ok(None) };
+        let slot = front.shares.named(&record.name).filter(|slot| slot.is_working());
         let Some(share) = slot.and_then(|slot| slot.served_now()) else { return Ok(None) };
-        let why = match tokio::time::timeout(STORAGE_WITHIN, share.usage(request)).await {
+        let why = match tokio::time::timeout(STORAGE_WITHIN, share.usage(&front.shares, request)).await {
             Ok(Ok(page)) => return Ok(Some(page)),
             Ok(Err(error)) => error.to_string(),
             Err(_) => "the file system does not answer".to_owned(),
@@ -132,7 +149,7 @@ impl ManagementService for Service {
     }
 
     async fn list_share_usage(&self, request: Request<pb::ListShareUsageRequest>) -> Answer<pb::ListShareUsageResponse> {
-        let done = self.0.run_where_served(Task::ListUsage(request.into_inner()), TASK_WITHIN).await?;
+        let (done, _) = self.0.run_where_served(Task::ListUsage(request.into_inner())).await?;
         if let Done::Usage(page) = done { Ok(Response::new(page)) } else { Err(wrong_answer()) }
     }
 
@@ -140,7 +157,7 @@ impl ManagementService for Service {
         &self,
         request: Request<pb::ListShareSnapshotsRequest>,
     ) -> Answer<pb::ListShareSnapshotsResponse> {
-        let done = self.0.run_where_served(Task::ListSnapshots(request.into_inner()), TASK_WITHIN).await?;
+        let (done, _) = self.0.run_where_served(Task::ListSnapshots(request.into_inner())).await?;
         if let Done::Snapshots(all) = done { Ok(Response::new(all)) } else { Err(wrong_answer()) }
     }
 
@@ -149,13 +166,9 @@ impl ManagementService for Service {
         request: Request<pb::DeleteShareSnapshotRequest>,
     ) -> Answer<pb::DeleteShareSnapshotResponse> {
         let request = request.into_inner();
-        let audit =
-            (format!("delete the snapshot {} of share {}", quoted(&request.name), quoted(&request.share)), request.reason.clone());
-        let delete = |node: Arc<CatalogNode>| async move {
-            let done = node.run_where_served(Task::DeleteSnapshot(request), SNAPSHOT_WITHIN).await?;
-            if let Done::Deleted(deleted) = done { Ok(deleted) } else { Err(wrong_answer()) }
-        };
-        self.0.audited(audit, delete).await
+        let what = format!("delete the snapshot {} of share {}", quoted(&request.name), quoted(&request.share));
+        AuditedCommand::new(&self.0.options.events, &request.reason)?.begun(&what);
+        self.0.audited((what, request.reason.clone()), |node| async move { node.delete_snapshot(request).await }).await
     }
 
     async fn list_open_files(&self, request: Request<pb::ListOpenFilesRequest>) -> Answer<pb::ListOpenFilesResponse> {
@@ -166,6 +179,7 @@ impl ManagementService for Service {
         let pb::EndUserSessionsRequest { user, address, reason } = request.into_inner();
         let from = if address.is_empty() { String::new() } else { format!(" from {}", quoted(&address)) };
         let what = format!("end the sessions of {}{from}", quoted(&user));
+        AuditedCommand::new(&self.0.options.events, &reason)?.begun(&what);
         self.0.audited((what, reason), |node| async move { node.end_user(user.trim(), address.trim()).await }).await
     }
 

@@ -102,7 +102,7 @@ pub(crate) struct EndedSessions {
     /// The closed opens of NFS, and the closed opens that waited for a reconnect.
     opens_without_session: u64,
     browser_logons: u64,
-    /// One sentence for each node on which the user may still be connected.
+    /// The reasons why the user may still have sessions or open files.
     pub(crate) problems: Vec<String>,
 }
 
@@ -122,6 +122,9 @@ impl Report for EndedSessions {
             (self.opens_without_session, "NFS or durable open"),
         ];
         match some_of(counts.into_iter().filter(|(number, _)| *number > 0).map(|(number, noun)| count(number, noun))) {
+            none if none.is_empty() && !self.problems.is_empty() => {
+                format!("Ended no session and closed no file of {}.", quoted(&self.user))
+            }
             none if none.is_empty() => format!("Found no session and no open file of {}.", quoted(&self.user)),
             ended => format!("Ended {ended} of {}. This does not keep the user from connecting again.", quoted(&self.user)),
         }

@@ -6,6 +6,7 @@ use clap::Args;
 use rpc::proto::v1 as pb;
 use serde::Serialize;
 use tenure_catalog::quoted;
+use tenure_sdk::AdminError;
 
 use crate::commands::catalog::RecordOne;
 use crate::commands::consent::{Consent, confirmed};
@@ -125,7 +126,13 @@ pub(crate) async fn delete(asked: &DeleteSnapshot) -> Result<(), Failure> {
         cluster(remote)?,
         pb::DeleteShareSnapshotRequest { share, name, reason: asked.consent.reason.clone(), unix_seconds: None },
     );
-    let patient = cluster.clone().within(TAKEN_WITHIN);
-    cluster.repeating(|endpoint| patient.delete_share_snapshot(endpoint, request.clone())).await?;
+    let (endpoint, _) = cluster.statuses().await.map_err(Failure::unanswered)?.pop().unwrap_or_default();
+    // A retry could run `snapshots.remove` twice, because that keeps running if its node is killed.
+    cluster.within(TAKEN_WITHIN).delete_share_snapshot(&endpoint, request.clone()).await.map_err(|error| match error {
+        AdminError::Unavailable(why) | AdminError::Unknown(why) => {
+            Failure::Unavailable(format!("the snapshot may or may not be deleted ({why}): check with tenure share snapshots"))
+        }
+        AdminError::Refused(_) | AdminError::Invalid(_) => error.into(),
+    })?;
     output::print(&Deleted { name: request.name, share: request.share }, remote.output)
 }

@@ -59,7 +59,9 @@ async fn of_all(cluster: &Admin, endpoint: &str) -> Result<Vec<Usage>, Failure> 
     let mut names: Vec<String> = records::read(cluster, Kind::Share, "").await?.into_iter().map(|(share, _)| share.name).collect();
     names.sort_by_cached_key(|name| lease::case::fold(name));
     let measure = async |name: String| match of_share(cluster, endpoint, &name).await {
-        Err(AdminError::Refused(problem)) => Ok(vec![Usage::of(&name, pb::FolderUsage { problem, ..Default::default() })]),
+        Err(refusal @ AdminError::Refused(_)) => {
+            Ok(vec![Usage::of(&name, pb::FolderUsage { problem: Failure::from(refusal).to_string(), ..Default::default() })])
+        }
         measured => measured.map_err(Failure::unanswered),
     };
     stream::iter(names).map(measure).buffered(AT_ONCE).try_concat().await

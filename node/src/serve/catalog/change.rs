@@ -155,6 +155,14 @@ impl CatalogNode {
             let (problems, lagging) = self.await_members(request).await;
             response.warnings.extend(problems.into_iter().chain(self.unenforced_sizes(&before, &shares)));
             response.lagging = lagging;
+            if (response.repeated || catalog.may_differ(&before, Kind::User as u8))
+                && let Err(why) = self.close_opens_of_barred_users(&change, &before, &catalog).await
+            {
+                let why = why.message();
+                response.warnings.push(format!(
+                    "a disabled or removed user may still have open files ({why}): run tenure session end --user NAME"
+                ));
+            }
         }
         Ok(response)
     }

@@ -19,6 +19,8 @@ enum NotDeleted {
     Replaced,
     #[error("it covers the whole of share {0}, so delete it there")]
     OfOuterShare(String),
+    #[error("it belongs to share {0}, so delete it there")]
+    OfOtherShare(String),
     #[error("it belongs to a folder above the share and may cover other data, so delete it with Ceph's tools")]
     OfFolderAbove,
     #[error("outside CephFS that needs the command snapshots.remove in the node's configuration")]
@@ -69,7 +71,7 @@ impl CatalogNode {
         let Some(served) = self.snapshots_of(&share) else { return Ok(None) };
         let lock = Arc::clone(self.snapshotting.lock().entry(outermost_id(&share)).or_default());
         let _alone = lock.lock().await;
-        match self.delete(&served, &share, request).await {
+        match self.delete(&served, &share, &self.all_shares().await?, request).await {
             Ok(()) => Ok(Some(pb::DeleteShareSnapshotResponse {})),
             Err(why) => Err(Status::failed_precondition(format!("cannot delete the snapshot {} of {share}: {why}", quoted(name)))),
         }
@@ -79,6 +81,7 @@ impl CatalogNode {
         &self,
         served: &Snapshotting,
         share: &Record,
+        all_shares: &[Record],
         request: &pb::DeleteShareSnapshotRequest,
     ) -> Result<(), NotDeleted> {
         let all = served.list().await.map_err(NotDeleted::Storage)?;
@@ -92,6 +95,11 @@ impl CatalogNode {
         } else if share.text("inside").is_some() {
             let outer = self.front().and_then(|front| front.shares.with_id(id));
             return Err(NotDeleted::OfOuterShare(outer.map_or_else(|| id.to_string(), |outer| quoted(&outer.config().name))));
+        }
+        // Several shares can have one folder of snapshots.
+        let mut others = all_shares.iter().filter(|other| other.text("inside").is_none() && outermost_id(other) != id);
+        if let Some(owner) = others.find(|other| own_name(entry, outermost_id(other)).is_some()) {
+            return Err(NotDeleted::OfOtherShare(quoted(&owner.name)));
         }
         // A copy such as `manual-…-7.keep` has the given name of another snapshot in its own name.
         let given =

@@ -15,7 +15,7 @@ use smb::{is_at_or_below, means_user};
 use tenure_catalog::quoted;
 use tonic::{Code, Status};
 
-use crate::output::some_of;
+use crate::output::{count, some_of};
 use crate::serve::catalog::CatalogNode;
 use crate::status::file_path;
 
@@ -174,6 +174,13 @@ impl CatalogNode {
         if browser_logons > 0 {
             self.end_browser_logons(&user).await?;
         }
+        let disconnected = opens.iter().filter(|open| open.node == 0 && case::same(&open.user, &user)).count() as u64;
+        if from.is_some() && disconnected > 0 {
+            let opens = count(disconnected, "disconnected open");
+            problems.insert(format!(
+                "the user still has {opens}, whose client address is unknown: run tenure session end with only --user"
+            ));
+        }
         let ids: Vec<OpenId> = opens
             .iter()
             .filter(|open| is_meant(if is_of_nfs_client(name, open) { name } else { &open.user }, &open.address))
@@ -189,13 +196,10 @@ impl CatalogNode {
                 Err(status) => return Err(status),
             }
         }
-        Ok(pb::EndUserSessionsResponse {
-            user,
-            sessions: sessions.len() as u64,
-            opens_without_session,
-            browser_logons,
-            problems: Vec::from_iter(problems),
-        })
+        // One warning for each silent node is enough. The text before the colon names the node.
+        let mut problems = Vec::from_iter(problems);
+        problems.dedup_by(|one, other| one.split(':').next() == other.split(':').next());
+        Ok(pb::EndUserSessionsResponse { user, sessions: sessions.len() as u64, opens_without_session, browser_logons, problems })
     }
 }
 

@@ -1,4 +1,5 @@
-//! Who has asked for what, and what came of it: told to the audit log (target `audit`) once, by the node that was asked.
+//! Writes each command and its outcome to the audit log (target `audit`) of the node that was
+//! asked.
 
 use tonic::Status;
 
@@ -21,6 +22,13 @@ impl<'a> AuditedCommand<'a> {
             return Err(BadField::new("reason", format!("must have at most {REASON_BYTES_MAX} bytes, got {}", reason.len())));
         }
         Ok(AuditedCommand { events, reason })
+    }
+
+    /// Logs the start of a slow command, which may take effect even if the node ends first.
+    #[doc(hidden)]
+    pub fn begun(&self, what: &str) {
+        let caller = access::caller();
+        tracing::info!(target: "audit", what, from = caller.place(), who = access::caller_name(), reason = self.reason, "an operator has started a command");
     }
 
     /// It was carried out.
