@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from harness import ctdb
-from harness.host import PATIENCE, run, until
+from harness.host import PATIENCE, run, suspend, until
 from harness.machines import NODES, holders, ip, on
 from harness.options import OPTIONS, require_known
 from harness.runner import Checks
@@ -54,7 +54,7 @@ def loss_of_samba(lab: Lab, kind: str, node: int) -> Iterator[None]:
     if kind == "cable":
         ip(f"link set port{node} nomaster")
     elif kind == "pause-mount":
-        os.kill(lab.mount_daemon(node), signal.SIGSTOP)
+        suspend(lab.mount_daemon(node))
     else:
         signal_samba(node, signal.SIGKILL if kind == "kill" else signal.SIGSTOP)
     yield

@@ -19,7 +19,17 @@ from harness.domain_controller import (
     tool,
 )
 from harness.forms import Forms
-from harness.host import PATIENCE, equal, folder, has, logged, output, run, until
+from harness.host import (
+    PATIENCE,
+    equal,
+    folder,
+    has,
+    logged,
+    output,
+    run,
+    suspend,
+    until,
+)
 from harness.machines import NODES, ROOT, on
 
 from domain.member import (
@@ -172,7 +182,7 @@ def check_logons_go_on_through_changes_of_the_password_and_kills() -> None:
         # The leader dies with the password pending, while it waits for a node that hangs.
         leader = cluster.leader()
         asker, hanging = (node for node in NODES if node != leader)
-        cluster.running[hanging].send_signal(signal.SIGSTOP)
+        suspend(cluster.running[hanging].pid)
         change = background.submit(cluster.do, "domain", "change-password", on=asker)
         logged(lambda: cluster.log(leader), "a new password of the computer account is pending")
         cluster.kill(leader)

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from harness import mounts
-from harness.host import PATIENCE, equal, has, logged, run, until
+from harness.host import PATIENCE, equal, has, logged, run, suspend, until
 from harness.machines import NODES, ip, on
 from harness.options import OPTIONS, require_known
 from harness.raw_smb import Returning
@@ -140,7 +140,7 @@ def check_gluster_with_a_command_that_turns_the_machine_off() -> None:
             for stopped in (lab.mount_daemon, lambda node: lab.running[node].pid):
                 node = (lab.leader() + number) % 3 + 1
                 with writers_on(lab, node) as writers:
-                    run("kill", "-STOP", str(stopped(node)))
+                    suspend(stopped(node))
                     writers.go_on_elsewhere()
                 turn_on(node)
                 equal(writers.damaged(), [])

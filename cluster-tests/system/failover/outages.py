@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from harness import mounts
-from harness.host import PATIENCE, equal, has, logged, run, start, until
+from harness.host import PATIENCE, equal, has, logged, run, start, suspend, until
 from harness.machines import NODES, ip
 from harness.raw import outcome
 from harness.raw_smb import (
@@ -118,7 +118,7 @@ def a_node_pauses_while_the_monitors_are_away(lab: Lab) -> None:
     with lab.without_daemon("ceph-mon"):
         begun = time.monotonic()
         # `Lab.fault` would wait until the nodes are ready, and their statfs(2) needs the monitors.
-        lab.running[2].send_signal(signal.SIGSTOP)
+        suspend(lab.running[2].pid)
         time.sleep(7)
         lab.running[2].send_signal(signal.SIGCONT)
         equal(files[1].finish(), ["OK"] * 3)
@@ -180,7 +180,7 @@ def a_rename_hangs_on_a_fenced_machine(lab: Lab) -> None:
 def a_machine_is_back_at_once(lab: Lab) -> None:
     files, begun = writing_on_n2(lab, "reboot"), time.monotonic()
     # The machine's kernel acknowledges this write, so its client has nothing to send again and only waits.
-    lab.running[2].send_signal(signal.SIGSTOP)
+    suspend(lab.running[2].pid)
     with ThreadPoolExecutor() as clients:
         write = clients.submit(files[1].append)
         time.sleep(0.3)

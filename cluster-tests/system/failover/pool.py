@@ -6,7 +6,7 @@ import socket
 import time
 
 from harness.client import CREATE, OK, SHARING_VIOLATION, Client, status
-from harness.host import equal, folder, logged, run, until
+from harness.host import equal, folder, logged, pgrep, run, suspend, until
 from harness.kinds import on_machines
 from harness.machines import NODES, V4, V6, holders, ip
 from harness.mounts import view
@@ -136,7 +136,7 @@ def check_addresses_leave_a_node_whose_file_system_hangs() -> None:
         cluster.settle()
         cluster.move(V4, 2)
         with Writer(cluster.share, V4) as client:
-            run("pkill", "-STOP", "-f", str(point))
+            suspend(*pgrep("-f", str(point)))
             try:
                 until("the client writes through another node", lambda: len(client.connected) > 1)
                 assert "file system does not answer" in cluster.ask("doctor")

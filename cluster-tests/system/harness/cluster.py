@@ -13,7 +13,17 @@ from pathlib import Path
 from typing import Any
 
 from harness.client import Client, connect, logon
-from harness.host import PATIENCE, folder, has, isolate, output, run, start, until
+from harness.host import (
+    PATIENCE,
+    folder,
+    has,
+    isolate,
+    output,
+    run,
+    start,
+    suspend,
+    until,
+)
 from harness.machines import NODES, ip, machine, on
 
 # The words before a node that give it the rights of the Debian package: with the unit alone, and
@@ -365,7 +375,7 @@ class Cluster(contextlib.ExitStack):
             yield
             ip(f"link set port{node} master lan")
         elif kind == "hang":
-            process.send_signal(signal.SIGSTOP)
+            suspend(process.pid)
             yield
             process.send_signal(signal.SIGCONT)
         else:
@@ -406,7 +416,7 @@ class Cluster(contextlib.ExitStack):
 
     @contextlib.contextmanager
     def paused_mount(self, node: int) -> Iterator[None]:
-        os.kill(daemon := self.mount_daemon(node), signal.SIGSTOP)
+        suspend(daemon := self.mount_daemon(node))
         yield
         os.kill(daemon, signal.SIGCONT)
         self.settle()

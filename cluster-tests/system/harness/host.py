@@ -2,6 +2,8 @@
 
 import contextlib
 import functools
+import os
+import signal
 import subprocess
 import tempfile
 import time
@@ -68,6 +70,35 @@ def until(what: str, holds: Callable[[], Result | None], seconds: int = PATIENCE
             assert time.monotonic() < deadline, f"waited in vain until {what}"
             time.sleep(0.05)
     return result
+
+
+def suspend(*pids: int) -> None:
+    """Sends SIGSTOP, and waits until the processes have stopped or ended.
+
+    Linux gives the signal to one thread. The other threads keep serving requests until that thread
+    is scheduled. A system call that is under way can still finish afterwards.
+    """
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+    deadline = time.monotonic() + PATIENCE
+    # `until` polls too rarely for tests that race against a node's timers.
+    while running := [pid for pid in pids if not is_stopped_or_ended(pid)]:
+        assert time.monotonic() < deadline, f"the processes {running} still run after SIGSTOP"
+        time.sleep(0.001)
+
+
+def is_stopped_or_ended(pid: int) -> bool:
+    """Checks only the main thread, because others may hang in a call to the storage."""
+    try:
+        status = Path(f"/proc/{pid}/status").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+    return any(state in status for state in ("(stopped)", "(tracing stop)", "(zombie)"))
+
+
+def pgrep(*arguments: str | Path) -> list[int]:
+    """The ids of the matching processes. Fails if there is none."""
+    return [int(pid) for pid in run("pgrep", *arguments).split()]
 
 
 def logged(log: Callable[[], str], *parts: str) -> None:

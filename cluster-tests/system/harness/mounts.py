@@ -9,7 +9,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from harness.host import folder, isolate, run, start, until
+from harness.host import folder, isolate, pgrep, run, start, suspend, until
 
 # GlusterFS and Ceph do not listen on loopback. This address exists only in the network namespace of the run.
 ADDRESS = "10.76.0.1"
@@ -131,7 +131,7 @@ def ceph(machines: Machines = HERE) -> list[Path]:
 @contextlib.contextmanager
 def paused(daemon: str) -> Iterator[None]:
     """A daemon of the storage, such as ceph-mds, answers nobody during the block."""
-    run("pkill", "-STOP", "-x", daemon)
+    suspend(*pgrep("-x", daemon))
     try:
         yield
     finally:

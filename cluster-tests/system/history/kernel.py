@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterator
 
 from harness import guest, mounts, remote
-from harness.host import folder, run, start, until
+from harness.host import folder, run, start, suspend, until
 from harness.machines import NODES, ip, on
 
 from history.lab import Lab
@@ -94,7 +94,7 @@ class KernelLab(Lab):
     def paused_guest(self) -> Iterator[None]:
         """The kernel's mount has no daemon, so the whole machine is paused, as a virtual one can be."""
         # The guest's kernel kills each of its processes that gets a signal from the host.
-        self.kernel.send_signal(signal.SIGSTOP)
+        suspend(self.kernel.pid)
         yield
         self.kernel.send_signal(signal.SIGCONT)
         self.settle()

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from harness import mounts
 from harness.cluster import SECRET, Cluster
-from harness.host import PATIENCE, run, start, until
+from harness.host import PATIENCE, run, start, suspend, until
 from harness.kinds import configure_machines
 from harness.machines import NODES, ip, on
 
@@ -78,8 +78,7 @@ class Lab(Cluster):
 
     def reboot(self, *nodes: int, seconds: float = 0) -> None:
         """The machines lose their power at once, and get it back after so many seconds."""
-        for node in nodes:
-            self.running[node].send_signal(signal.SIGSTOP)
+        suspend(*(self.running[node].pid for node in nodes))
         for node in nodes:
             self.power_off(node)
         time.sleep(seconds)

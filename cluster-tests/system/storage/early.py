@@ -20,7 +20,7 @@ from harness.client import (
     status,
 )
 from harness.cluster import STRICT, Cluster
-from harness.host import equal, until
+from harness.host import equal, suspend, until
 from harness.kinds import serving
 from harness.machines import NODES
 from harness.raw import outcome
@@ -119,8 +119,7 @@ def check_a_node_without_a_quorum_keeps_the_client_that_it_has_answered(nodes: C
     def attempt() -> bool:
         name = new_folder(nodes, 1, client)
         with ThreadPoolExecutor(1) as pool:
-            for node in (2, 3):
-                nodes.running[node].send_signal(signal.SIGSTOP)
+            suspend(nodes.running[2].pid, nodes.running[3].pid)
             opened = pool.submit(client.open, f"{name}/first")
             # The outage lasts longer than the first deadline of a recalled folder.
             time.sleep(1.6)
@@ -170,7 +169,7 @@ def check_a_client_that_leaves_a_paused_node_keeps_its_handle(nodes: Cluster) ->
         client, elsewhere = raw_client(nodes, node), node % 3 + 1
         before = nodes.metric(elsewhere, "early_opens_reclaimed_total")
         handle = Handle(client, f"{new_folder(nodes, node, nodes.client(node))}/young")
-        nodes.running[node].send_signal(signal.SIGSTOP)
+        suspend(nodes.running[node].pid)
         try:
             moved = raw_client(nodes, elsewhere, client)
         finally:
@@ -208,7 +207,7 @@ def check_a_new_file_passes_a_node_that_hangs_with_its_folder(nodes: Cluster) ->
     node = min(set(NODES) - {nodes.leader()})
     client, other = nodes.client(node), nodes.client(node % 3 + 1)
     name = new_folder(nodes, node, client)
-    nodes.running[node].send_signal(signal.SIGSTOP)
+    suspend(nodes.running[node].pid)
     try:
         stopped = time.monotonic()
         other.put(f"{name}/second", b"2", CREATE)

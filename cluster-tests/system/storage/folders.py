@@ -18,7 +18,7 @@ from harness.client import (
     status,
 )
 from harness.cluster import Cluster
-from harness.host import PATIENCE, equal, folder, logged, run, until
+from harness.host import PATIENCE, equal, folder, logged, pgrep, run, suspend, until
 from harness.kinds import serving
 from harness.machines import NODES
 from harness.mounts import view
@@ -172,7 +172,7 @@ def check_a_close_that_waits_for_the_mount_does_not_stop_the_node() -> None:
         for file in files:
             file.write(b"x")
         until("the table has all files", lambda: nodes.metric(1, "opens") == count)
-        run("pkill", "-STOP", "-f", point)
+        suspend(*pgrep("-f", point))
         try:
             closes = [pool.submit(file.open.close) for file in files]
             until("the table has closed all files", lambda: nodes.metric(1, "opens") == 0)

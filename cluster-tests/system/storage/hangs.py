@@ -11,7 +11,7 @@ from typing import Any
 from harness.client import ALL, CREATE, NOT_FOUND, OK, Client, connect, status
 from harness.cluster import Cluster
 from harness.contexts import Acknowledgement
-from harness.host import PATIENCE, equal, folder, run, start, until
+from harness.host import PATIENCE, equal, folder, run, start, suspend, until
 from harness.kinds import serving
 from harness.machines import NODES
 from harness.mounts import habits
@@ -34,7 +34,7 @@ def stopped_daemon() -> tuple[Path, Hang]:
 
     @contextmanager
     def hang() -> Iterator[None]:
-        daemon.send_signal(signal.SIGSTOP)
+        suspend(daemon.pid)
         try:
             yield
         finally:

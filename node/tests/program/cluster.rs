@@ -42,7 +42,7 @@ fn a_second_signal_does_not_wait_for_the_handing_over() {
     let leader = nodes.leader();
     let others: Vec<u64> = (1..=3).filter(|node| *node != leader).collect();
     for other in &others {
-        signal(nodes.process(*other), "STOP");
+        nodes.running[other].pause().expect("the node is paused");
     }
     let process = nodes.process(leader);
     signal(process, "TERM");

@@ -54,10 +54,12 @@ async fn a_deposed_leader_that_wakes_up_grants_nothing() -> Result<()> {
         acknowledge_first(&second, Via::Any(b), 2).await?;
         anyhow::Ok(taken)
     };
-    let (late, taken) = tokio::join!(timeout(Duration::from_secs(60), to_the_deposed), meanwhile);
-    let taken = taken?;
+    let within_limit = async {
+        timeout(Duration::from_secs(60), to_the_deposed).await.context("the old leader was not resumed, or has not answered")
+    };
+    let (late, taken) = tokio::try_join!(within_limit, meanwhile)?;
     // It may say that it could not find out; then the same request is asked elsewhere.
-    let late = match late? {
+    let late = match late {
         Ok(answered) => answered,
         Err(_) => first.open_as(sequence, Via::Any(a), asked).await.context("the repeat")?,
     };

@@ -10,8 +10,10 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::{LaunchError, cannot};
 
-/// How often a waiting caller checks whether the process has ended.
+/// How often a waiting caller checks whether the process has ended or stopped.
 const POLL: Duration = Duration::from_millis(2);
+/// How long a process may take to act on SIGSTOP on a busy machine.
+const PAUSES_WITHIN: Duration = Duration::from_secs(60);
 /// The lines of a log that a message shows.
 const LOG_LINES_SHOWN: usize = 30;
 
@@ -58,9 +60,27 @@ impl Process {
         self.child.kill().and_then(|()| self.child.wait()).map(drop).map_err(cannot(format!("kill {}", self.name)))
     }
 
-    /// Sends SIGSTOP.
+    /// Sends SIGSTOP, and blocks until the process has stopped or ended.
+    ///
+    /// Linux gives the signal to one thread. The other threads keep serving requests until that
+    /// thread is scheduled. A system call that is under way can still finish after the pause.
     pub fn pause(&self) -> Result<(), LaunchError> {
-        self.signal(Signal::STOP)
+        self.signal(Signal::STOP)?;
+        let deadline = Instant::now() + PAUSES_WITHIN;
+        while !self.is_stopped_or_ended()? {
+            if Instant::now() >= deadline {
+                return Err(LaunchError(format!("{} still runs {PAUSES_WITHIN:?} after SIGSTOP", self.name)));
+            }
+            thread::sleep(POLL);
+        }
+        Ok(())
+    }
+
+    /// Checks only the main thread, because others may hang in a call to the storage.
+    fn is_stopped_or_ended(&self) -> Result<bool, LaunchError> {
+        let path = format!("/proc/{}/status", self.id());
+        let status = fs::read_to_string(&path).map_err(cannot(format!("read {path}")))?;
+        Ok(["(stopped)", "(tracing stop)", "(zombie)"].iter().any(|state| status.contains(state)))
     }
 
     /// Sends SIGCONT.
@@ -116,4 +136,27 @@ pub(super) fn read_log(path: &Path) -> String {
 
 pub(super) fn last_lines(text: &str, count: usize) -> Vec<String> {
     text.lines().skip(text.lines().count().saturating_sub(count)).map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_process_has_stopped_when_pause_returns() {
+        let process = Process::start("sleep", Command::new("sleep").arg("600"), Path::new("/dev/null")).expect("sleep starts");
+        for _ in 0..50 {
+            process.pause().expect("the process stops");
+            let status = fs::read_to_string(format!("/proc/{}/status", process.id())).expect("the process exists");
+            assert!(status.contains("State:\tT"), "{status}");
+            process.resume().expect("the process exists");
+        }
+    }
+
+    #[test]
+    fn pause_does_not_wait_for_a_process_that_has_ended() {
+        let process = Process::start("sleep", Command::new("sleep").arg("600"), Path::new("/dev/null")).expect("sleep starts");
+        process.signal(Signal::KILL).expect("the process exists");
+        process.pause().expect("an ended process counts as paused");
+    }
 }
