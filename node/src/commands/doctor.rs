@@ -16,7 +16,7 @@ use crate::exit::Failure;
 use crate::output::{Report, print, table};
 use crate::status::health::{Finding, SLOW, Verdict};
 use crate::status::nodes;
-use crate::status::survey::Survey;
+use crate::status::survey::{Answers, Survey};
 
 /// How long a node may take to answer, and to ask the others.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
@@ -33,9 +33,8 @@ pub(crate) struct Diagnosis {
 /// The cluster's health, and the dearer checks that compare the nodes and try their network.
 pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
     let Survey { report, answers, addresses, connected } = Survey::take(cluster, ANSWER_WITHIN).await?;
-    let (probes, described) = tokio::join!(nodes::probes(&connected, &addresses), nodes::shares(&connected, &addresses));
-    // A node of an older version does not describe its shares.
-    let described = described.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()?))).collect();
+    let (probes, differences) =
+        tokio::join!(nodes::probes(&connected, &addresses), compare_shares(&connected, &addresses, &answers));
     let majority = match report.survives_failures {
         None => Verdict::Bad,
         Some(0) => Verdict::Warning,
@@ -43,8 +42,8 @@ pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
     };
     let mut findings = vec![Finding::of_cluster(majority, "quorum", report.quorum_summary())];
     findings.extend(report.health.findings);
-    findings.extend(shares::differences(&answers.statuses, &described));
-    findings.extend(ignored_files(&connected, addresses.iter()).await);
+    findings.extend(differences);
+    findings.extend(ignored_files(&connected, &addresses).await);
     findings.extend(former_addresses(&connected, (&addresses, &answers.statuses), &probes).await);
     // A node needs a majority to describe the pages, because it reads the newest catalog.
     if report.survives_failures.is_some() {
@@ -90,12 +89,32 @@ async fn former_addresses(
 }
 
 /// The parts of the nodes' files that the catalog has replaced. A node of an older version names none.
-async fn ignored_files<'a>(cluster: &Admin, nodes: impl Iterator<Item = (&'a u64, &'a String)>) -> Vec<Finding> {
-    let asked = nodes.map(|(_, address)| cluster.describe_file_server(address, pb::DescribeFileServerRequest {}));
-    let of_node = |node: pb::DescribeFileServerResponse| {
-        node.ignored.into_iter().map(move |what| Finding::of_node(Verdict::Warning, node.node, "catalog", what))
-    };
-    futures::future::join_all(asked).await.into_iter().flatten().flat_map(of_node).collect()
+async fn ignored_files(cluster: &Admin, addresses: &BTreeMap<u64, String>) -> Vec<Finding> {
+    let asked = addresses.values().map(|address| cluster.describe_file_server(address, pb::DescribeFileServerRequest {}));
+    let mut findings = Vec::new();
+    for (node, answer) in addresses.keys().zip(futures::future::join_all(asked).await) {
+        let warning = |what| Finding::of_node(Verdict::Warning, *node, "catalog", what);
+        match answer {
+            Ok(described) => findings.extend(described.ignored.into_iter().map(warning)),
+            Err(error) => findings.extend(Finding::of_failed_call(*node, "its configuration file", error)),
+        }
+    }
+    findings
+}
+
+/// Finds the differences between the nodes' shares, and the nodes that could not be compared.
+async fn compare_shares(cluster: &Admin, addresses: &BTreeMap<u64, String>, answers: &Answers) -> Vec<Finding> {
+    let (mut described, mut findings) = (BTreeMap::new(), Vec::new());
+    for (node, answer) in nodes::shares(cluster, addresses).await {
+        match answer {
+            Ok(shares) => {
+                described.insert(node, shares);
+            }
+            Err(error) => findings.extend(Finding::of_failed_call(node, "the settings of its shares", error)),
+        }
+    }
+    findings.extend(shares::differences(&answers.statuses, &described));
+    findings
 }
 
 impl Diagnosis {

@@ -3,7 +3,6 @@
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::AccountState;
 use serde::Serialize;
-use tenure_sdk::Admin;
 
 use crate::output::{Report, printable, roughly, table};
 
@@ -40,11 +39,6 @@ impl DomainReport {
             [realm, account, controller, printable(&problem)].map(|text| Some(text).filter(|text| !text.is_empty()));
         let password_changed = Some(password_changed).filter(|time| *time != 0);
         Some(DomainReport { realm: realm?, account, password_changed, controller, state, problem, headline })
-    }
-
-    /// Asks the leader. One of an older version has no report.
-    pub(crate) async fn ask(cluster: &Admin, leader: Option<&String>) -> Option<DomainReport> {
-        DomainReport::of(cluster.describe_domain(leader?, pb::DescribeDomainRequest {}).await.ok()?)
     }
 }
 

@@ -11,12 +11,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raft::types::NodeId;
 use serde::Serialize;
+use tenure_sdk::AdminError;
 
 pub(crate) use self::node::{LAG_MAX, SLOW, judge_expiry};
 pub(crate) use self::shares::{LISTED_MAX, works};
 pub(crate) use self::stopping::losses_by_a_stop;
 use super::ClusterReport;
 use super::survey::Answers;
+use crate::exit::Failure;
 use crate::output::some_of;
 
 /// How bad a finding is.
@@ -99,6 +101,17 @@ impl Finding {
         Finding::new(verdict, "cluster", check, found)
     }
 
+    /// Warns that `topic` was not checked, because a call to the node has failed.
+    ///
+    /// A refusal gives no warning. It means that the node is too old for the call, or that the
+    /// caller may not make it.
+    pub(crate) fn of_failed_call(node: u64, topic: &str, error: AdminError) -> Option<Finding> {
+        if matches!(error, AdminError::Refused(_)) {
+            return None;
+        }
+        Some(Finding::of_node(Verdict::Warning, node, "report", format!("cannot check {topic}: {}", Failure::unanswered(error))))
+    }
+
     /// Has `status` and the pages show this sentence, unless all is in order.
     fn with_notice(self, sentence: String) -> Finding {
         Finding { notice: (self.verdict != Verdict::Ok).then_some(sentence), ..self }
@@ -133,6 +146,7 @@ pub(super) fn judge(report: &ClusterReport, answers: &Answers, now: u64) -> Heal
         findings.extend(shares::of_node(status, answers.shares.get(id)));
     }
     findings.extend(answers.fencing.values().flat_map(fences::of_node));
+    findings.extend(answers.domain_unchecked.clone());
     for (id, why) in &answers.incomplete {
         let finding = Finding::of_node(Verdict::Warning, *id, "report", format!("its fences or its space are unknown: {why}"));
         findings.push(finding.degrading(Trouble::Incomplete, NodeId::new(*id).to_string()));

@@ -12,7 +12,7 @@ use tenure_sdk::{Admin, AdminError};
 use super::addresses::MemberAddress;
 use super::domain::DomainReport;
 use super::fences::FenceReport;
-use super::health::Health;
+use super::health::{Finding, Health};
 use super::shares::ClusterShare;
 use super::{ClusterReport, FailoverReport, MemberReport, Reach, ShareReport, TableReport, nodes};
 use crate::exit::Failure;
@@ -27,6 +27,8 @@ pub(crate) struct Answers {
     pub(crate) fencing: BTreeMap<u64, pb::DescribeFencingResponse>,
     pub(crate) shares: BTreeMap<u64, pb::SummarizeSharesResponse>,
     pub(crate) domain: Option<DomainReport>,
+    /// The warning that the leader has failed to describe the domain.
+    pub(crate) domain_unchecked: Option<Finding>,
     /// Why a node that is up has not described its fences or its space.
     pub(crate) incomplete: BTreeMap<u64, String>,
 }
@@ -63,8 +65,13 @@ impl Answers {
 
     /// Adds the leader's report on the domain.
     pub(crate) async fn with_domain(self, cluster: &Admin, addresses: &BTreeMap<u64, String>) -> Answers {
-        let leader = leader(&self.statuses).and_then(|leader| addresses.get(&leader.node));
-        Answers { domain: DomainReport::ask(cluster, leader).await, ..self }
+        let Some((node, address)) = leader(&self.statuses).and_then(|leader| addresses.get_key_value(&leader.node)) else {
+            return self;
+        };
+        match cluster.describe_domain(address, pb::DescribeDomainRequest {}).await {
+            Ok(described) => Answers { domain: DomainReport::of(described), ..self },
+            Err(error) => Answers { domain_unchecked: Finding::of_failed_call(*node, "the domain", error), ..self },
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures::future::join_all;
 use rpc::proto::v1 as pb;
-use tenure_sdk::Admin;
+use tenure_sdk::{Admin, AdminError};
 
 use crate::exit::Failure;
 use crate::status::health::{Finding, Verdict, judge_expiry};
@@ -20,11 +20,17 @@ pub(super) async fn check(cluster: &Admin, addresses: &BTreeMap<u64, String>, an
         .iter()
         .filter(|(node, _)| knows_call(node))
         .map(|(node, address)| async move { (*node, cluster.describe_web_admin(address, pb::DescribeWebAdminRequest {}).await) });
-    let states = join_all(asked).await;
-    let Some(enabled) = states.iter().filter_map(|(_, state)| state.as_ref().ok()).find(|state| state.enabled) else {
+    judge(join_all(asked).await.into_iter().collect())
+}
+
+/// `states` has the state of the pages on each node, by node id.
+fn judge(states: BTreeMap<u64, Result<pb::DescribeWebAdminResponse, AdminError>>) -> Vec<Finding> {
+    let enabled_state = states.values().flatten().find(|state| state.enabled);
+    // The setting is the same on all nodes, so one node that says "off" is enough.
+    if enabled_state.is_none() && states.values().any(Result::is_ok) {
         return Vec::new();
-    };
-    let certificate = enabled.certificate_expires.map(of_certificate);
+    }
+    let certificate = enabled_state.and_then(|state| state.certificate_expires).map(of_certificate);
     let of_nodes = states.into_iter().filter_map(|(node, state)| {
         let found = match state {
             Ok(state) if state.problem.is_empty() => return None,
@@ -44,4 +50,21 @@ fn of_certificate(expires: u64) -> Finding {
         CHECK,
         format!("the certificate of the administration pages {phrase}{advice}"),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_call_is_reported_unless_the_pages_are_known_to_be_off() {
+        let failed = || Err(AdminError::Unavailable("timed out".to_owned()));
+        let answer = |enabled| Ok(pb::DescribeWebAdminResponse { enabled, ..Default::default() });
+        let warned_nodes = |answer_of_n1| -> Vec<String> {
+            judge(BTreeMap::from([(1, answer_of_n1), (2, failed())])).into_iter().map(|finding| finding.subject).collect()
+        };
+        assert_eq!(warned_nodes(failed()), ["n1", "n2"]);
+        assert_eq!(warned_nodes(answer(true)), ["n2"]);
+        assert!(warned_nodes(answer(false)).is_empty());
+    }
 }
