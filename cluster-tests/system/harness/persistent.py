@@ -68,7 +68,8 @@ class PersistentWriter:
     def create(self, file: Open, disposition: int, durable: SMB2CreateContextRequest) -> None:
         file.create(2, ALL, 0, 0, disposition, 0, [durable])
 
-    def open(self) -> Open:
+    def open(self, kept_seconds: int = 0) -> Open:
+        """`kept_seconds` is the durable timeout of a new handle. With 0 the server chooses."""
         addresses = self.addresses()
         self.tries += 1
         connection = Connection(self.guid, addresses[self.tries % len(addresses)], 445)
@@ -81,7 +82,7 @@ class PersistentWriter:
         if self.file_id:
             context["buffer_name"], context["buffer_data"] = b"DH2C", self.file_id + self.guid.bytes + struct.pack("<I", PERSISTENT)
         else:
-            context["buffer_name"], context["buffer_data"] = b"DH2Q", struct.pack("<II8x", 0, PERSISTENT) + self.guid.bytes
+            context["buffer_name"], context["buffer_data"] = b"DH2Q", struct.pack("<II8x", 1000 * kept_seconds, PERSISTENT) + self.guid.bytes
         self.create(file, OPEN if self.file_id else CREATE, context)
         self.file_id = file.file_id
         return file

@@ -136,6 +136,9 @@ impl CatalogNode {
             node.restrict();
             tokio::spawn(Arc::clone(&node).follow_restrictions());
             tokio::spawn(Arc::clone(&node).follow());
+            if node.front.is_some() {
+                tokio::spawn(Arc::clone(&node).follow_barred_users());
+            }
             tokio::spawn(Arc::clone(&node).share_rates());
             tokio::spawn(Arc::clone(&node).keep_up());
             tokio::spawn(Arc::clone(&node).keep_schedules());

@@ -155,8 +155,10 @@ impl CatalogNode {
             let (problems, lagging) = self.await_members(request).await;
             response.warnings.extend(problems.into_iter().chain(self.unenforced_sizes(&before, &shares)));
             response.lagging = lagging;
-            if (response.repeated || catalog.may_differ(&before, Kind::User as u8))
-                && let Err(why) = self.close_opens_of_barred_users(&change, &before, &catalog).await
+            // A second `user disable` changes no record, and still has to close the opens.
+            let sets_user = matches!(&*change, Change::Set(record) if record.kind == Kind::User.name());
+            if (response.repeated || sets_user || catalog.may_differ(&before, Kind::User as u8))
+                && let Err(why) = self.close_opens_of_barred_users(&before, Some(&change)).await
             {
                 let why = why.message();
                 response.warnings.push(format!(

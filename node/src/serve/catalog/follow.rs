@@ -83,7 +83,7 @@ impl CatalogNode {
         }
     }
 
-    async fn catch_up(&self) {
+    pub(super) async fn catch_up(&self) {
         while self.newest().await.is_err() {
             // A node that stops fails at once.
             sleep(Duration::from_millis(10)).await;

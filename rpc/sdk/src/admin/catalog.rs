@@ -207,7 +207,11 @@ impl Admin {
             // A call may take longer than this client's time. The time for repeats counts from its first failure.
             let mut deadline = None;
             loop {
-                let (place, _) = self.newest().await?;
+                let (place, _) = match self.newest().await {
+                    // The node may have carried out the earlier attempt before it died.
+                    Err(AdminError::Unavailable(why)) if deadline.is_some() => return Err(AdminError::Unknown(why)),
+                    found => found?,
+                };
                 match call(&self.endpoints[place]).await {
                     Err(AdminError::Unavailable(_) | AdminError::Unknown(_))
                         if Instant::now() < *deadline.get_or_insert_with(|| Instant::now() + self.timeout) =>
