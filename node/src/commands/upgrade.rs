@@ -34,7 +34,7 @@ fn judge(report: &ClusterReport, answers: &BTreeMap<u64, pb::StatusResponse>) ->
     let mut findings = [vec![quorum(report)], losses_by_a_stop(report), degrading_findings(report)].concat();
     findings.extend(report.members.iter().flat_map(member));
     findings.push(versions(report));
-    findings.extend(next(report));
+    findings.extend(next(report, answers));
     findings.extend(rules(report, answers));
     Diagnosis::of(findings)
 }
@@ -90,29 +90,45 @@ fn numbers(version: &str) -> Vec<u64> {
     version.split(|character: char| !character.is_ascii_digit()).filter_map(|part| part.parse().ok()).collect()
 }
 
-/// In which order to go on: who runs an older version than others, or everybody; the leader last, so that leadership moves once.
-fn next(report: &ClusterReport) -> Option<Finding> {
+/// The order in which to upgrade the older nodes. If no node is older, it lists all nodes. The
+/// leader is last, so that leadership moves once.
+fn next(report: &ClusterReport, answers: &BTreeMap<u64, pb::StatusResponse>) -> Option<Finding> {
     let version = |member: &MemberReport| member.version.as_deref().map(numbers);
     let newest = report.members.iter().filter_map(version).max()?;
-    let up: Vec<&MemberReport> = report.members.iter().filter(|member| member.up).collect();
-    let behind: Vec<&MemberReport> = up.iter().copied().filter(|member| version(member).as_ref() != Some(&newest)).collect();
-    let all = behind.is_empty();
-    let mut order = if all { up } else { behind };
+    let up = || report.members.iter().filter(|member| member.up);
+    let of_older_version: Vec<&MemberReport> = up().filter(|member| version(member).as_ref() != Some(&newest)).collect();
+    // Two builds with one version number can differ in their rule levels.
+    let of_lower_level = nodes_of_lower_level(answers);
+    let (preface, mut order) = if !of_older_version.is_empty() {
+        ("", of_older_version)
+    } else if of_lower_level.is_empty() {
+        ("all nodes run the same version; order for the next upgrade: ", up().collect())
+    } else {
+        ("on an older build, or held back by rule_level: ", up().filter(|member| of_lower_level.contains(&member.node)).collect())
+    };
     order.sort_by_key(|member| (member.role == "leader", Reverse(member.role == "learner")));
     let names: Vec<&str> = order.iter().map(|member| member.node.as_str()).collect();
-    let whom = if all { "all nodes run the same version; order for the next upgrade: " } else { "" };
-    Some(Finding::new(Verdict::Ok, "cluster", "order", format!("{whom}{}", names.join(", then "))))
+    Some(Finding::new(Verdict::Ok, "cluster", "order", format!("{preface}{}", names.join(", then "))))
+}
+
+/// The highest rule level that a node offers.
+fn offered_level(answer: &pb::StatusResponse) -> u32 {
+    answer.rule_level_max.max(1)
+}
+
+/// The names of the nodes that offer a lower rule level than another node.
+fn nodes_of_lower_level(answers: &BTreeMap<u64, pb::StatusResponse>) -> Vec<String> {
+    let highest = answers.values().map(offered_level).max().unwrap_or_default();
+    answers.values().filter(|answer| offered_level(answer) < highest).map(|answer| NodeId::new(answer.node).to_string()).collect()
 }
 
 /// Which rules the table follows, and who keeps newer ones back. Builds from before there were levels say nothing: theirs is the first.
 fn rules(report: &ClusterReport, answers: &BTreeMap<u64, pb::StatusResponse>) -> Option<Finding> {
     let followed = answers.values().map(|answer| answer.rule_level.max(1)).max()?;
-    let takes_part = |answer: &pb::StatusResponse| answer.rule_level_max.max(1);
-    let newest = answers.values().map(takes_part).max()?;
+    let newest = answers.values().map(offered_level).max()?;
     // Who does not answer may know less.
     let down = report.members.iter().filter(|member| !member.up).map(|member| member.node.clone());
-    let behind = answers.values().filter(|answer| takes_part(answer) < newest).map(|answer| NodeId::new(answer.node).to_string());
-    let back: BTreeSet<String> = down.chain(behind).collect();
+    let back: BTreeSet<String> = down.chain(nodes_of_lower_level(answers)).collect();
     let found = if followed >= newest {
         format!("level {followed}; nodes cannot be downgraded to a version without this level")
     } else if back.is_empty() {

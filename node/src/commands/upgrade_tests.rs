@@ -58,6 +58,12 @@ fn the_leader_comes_last_and_who_is_new_not_at_all() {
 }
 
 #[test]
+fn the_rule_level_tells_two_builds_of_one_version_apart() {
+    let mixed = judged(&[(1, "0.1.0", 18), (2, "0.1.0", 26), (3, "0.1.0", 18)], |_| ());
+    assert_eq!(found(&mixed, "order"), "on an older build, or held back by rule_level: n3, then n1");
+}
+
+#[test]
 fn nobody_goes_while_another_is_missed() {
     let two = judged(&[(1, "0.9.0", 1), (2, "0.9.0", 1)], |_| ());
     assert_eq!(two.verdict, Verdict::Bad);
