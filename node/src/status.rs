@@ -192,6 +192,7 @@ impl ClusterReport {
         // Without a majority no share is served. An election only delays clients.
         if survives.is_none() && up <= voters / 2 {
             self.shares.iter_mut().for_each(ClusterShare::mark_unserved);
+            self.health.drop_served_shares();
         }
         self.summary = if !self.formed {
             format!("{} belongs to no cluster yet: it waits to be formed or added", self.answered_by)

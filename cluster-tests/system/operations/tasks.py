@@ -173,6 +173,7 @@ def check_everyday_tasks() -> None:
         equal(cluster.fails("no node runs there", "status", "-e", cluster.endpoint(1), "--timeout", "1s"), 3)
         cluster.kill(2)
         until("no share is served without a majority", lambda: re.search(r"(?m)^data +no node ", cluster.ask("status", on=3)))
+        assert "' is served" not in cluster.ask("doctor", on=3)
 
     with Cluster(SNAPSHOTS, user=AS_USER) as cluster:
         run("mkfs.ext4", "-q", "-I", "256", disk := cluster.own / "disk", "32M")

@@ -146,7 +146,7 @@ pub(super) fn judge(report: &ClusterReport, answers: &Answers, now: u64) -> Heal
         findings.extend(shares::of_node(status, answers.shares.get(id)));
     }
     findings.extend(answers.fencing.values().flat_map(fences::of_node));
-    findings.extend(answers.domain_unchecked.clone());
+    findings.extend(answers.domain_warning.clone());
     for (id, why) in &answers.incomplete {
         let finding = Finding::of_node(Verdict::Warning, *id, "report", format!("its fences or its space are unknown: {why}"));
         findings.push(finding.degrading(Trouble::Incomplete, NodeId::new(*id).to_string()));
@@ -156,6 +156,11 @@ pub(super) fn judge(report: &ClusterReport, answers: &Answers, now: u64) -> Heal
 }
 
 impl Health {
+    /// Removes the findings that report a share as served and in order.
+    pub(super) fn drop_served_shares(&mut self) {
+        self.findings.retain(|finding| finding.check != "share" || finding.verdict != Verdict::Ok);
+    }
+
     /// One phrase for each reason why the cluster is degraded.
     pub(crate) fn troubles(&self) -> Vec<String> {
         let mut items = BTreeMap::<Trouble, BTreeSet<&str>>::new();

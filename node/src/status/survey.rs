@@ -28,7 +28,7 @@ pub(crate) struct Answers {
     pub(crate) shares: BTreeMap<u64, pb::SummarizeSharesResponse>,
     pub(crate) domain: Option<DomainReport>,
     /// The warning that the leader has failed to describe the domain.
-    pub(crate) domain_unchecked: Option<Finding>,
+    pub(crate) domain_warning: Option<Finding>,
     /// Why a node that is up has not described its fences or its space.
     pub(crate) incomplete: BTreeMap<u64, String>,
 }
@@ -70,7 +70,7 @@ impl Answers {
         };
         match cluster.describe_domain(address, pb::DescribeDomainRequest {}).await {
             Ok(described) => Answers { domain: DomainReport::of(described), ..self },
-            Err(error) => Answers { domain_unchecked: Finding::of_failed_call(*node, "the domain", error), ..self },
+            Err(error) => Answers { domain_warning: Finding::of_failed_call(*node, "the domain", error), ..self },
         }
     }
 }

@@ -125,7 +125,7 @@ impl Report for EndedSessions {
             none if none.is_empty() && !self.problems.is_empty() => {
                 format!("Ended no session and closed no file of {}.", quoted(&self.user))
             }
-            none if none.is_empty() => format!("Found no session and no open file of {}.", quoted(&self.user)),
+            none if none.is_empty() => format!("Found no matching session or open file of {}.", quoted(&self.user)),
             ended => format!("Ended {ended} of {}. This does not keep the user from connecting again.", quoted(&self.user)),
         }
     }

@@ -6,6 +6,7 @@ use tokio::time::{Instant, timeout_at};
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
+use super::connections::usual_cause;
 use super::{Admin, AdminError, Asked};
 use crate::limits::MESSAGE_BYTES_MAX;
 use crate::proto::v1::admin_service_client::AdminServiceClient;
@@ -91,6 +92,10 @@ impl Admin {
 
     /// Describes what went wrong at a node. If the connection broke before an answer, the node may want TLS.
     pub(super) fn problem(&self, address: &str, status: &Status) -> String {
+        // A kept connection reconnects within a call, so a call can fail to connect too.
+        if let Some(cause) = usual_cause(status) {
+            return format!("{address}: {cause}");
+        }
         let plain = self.dialer.is_none() && broke(status);
         format!("{address}{}: {}", if plain { ", asked without TLS" } else { "" }, reason(status))
     }

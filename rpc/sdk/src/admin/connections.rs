@@ -1,7 +1,7 @@
 //! The connections of an [`Admin`]: a new one for each call, or one for each node.
 
 use std::collections::BTreeMap;
-use std::error::Error as _;
+use std::error::Error;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -62,13 +62,18 @@ fn is_usable(connecting: &Shared<Connecting>) -> bool {
     connecting.peek().is_none_or(|ended| ended.as_ref().is_ok_and(|connection| !connection.is_retired.load(Ordering::Relaxed)))
 }
 
-/// Says why a connection has failed, in an operator's words where the cause is a usual one.
+/// Says why a connection has failed.
 fn why_unreachable(error: tonic::transport::Error) -> String {
+    usual_cause(&error).map_or_else(|| reason(&Status::from_error(error.into())), str::to_owned)
+}
+
+/// The cause of a failure to connect in an operator's words, if it is a usual one.
+pub(super) fn usual_cause(error: &dyn Error) -> Option<&'static str> {
     let mut causes = std::iter::successors(error.source(), |cause| (*cause).source());
     match causes.find_map(|cause| cause.downcast_ref::<io::Error>()).map(io::Error::kind) {
-        Some(io::ErrorKind::ConnectionRefused) => "no node runs there (connection refused)".to_owned(),
-        Some(io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable) => "the machine is unreachable".to_owned(),
-        Some(_) | None => reason(&Status::from_error(error.into())),
+        Some(io::ErrorKind::ConnectionRefused) => Some("no node runs there (connection refused)"),
+        Some(io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable) => Some("the machine is unreachable"),
+        Some(_) | None => None,
     }
 }
 
