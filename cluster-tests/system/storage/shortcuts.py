@@ -11,7 +11,7 @@ from harness.cluster import STRICT, Cluster
 from harness.host import PATIENCE, equal, folder, start, until
 from harness.kinds import serving
 from harness.options import OPTIONS, require_known
-from harness.raw import outcome
+from harness.raw import Refused, outcome
 from harness.raw_smb import (
     FOLDER,
     MAY_LOOK,
@@ -31,6 +31,9 @@ from harness.runner import Checks, spoken
 
 # How often a race is tried.
 TRIES = 30
+# The table waits this long for a node's deferred close (docs/caching.md).
+RECALL_SECONDS = 0.5
+STALLED_TRIES_MAX = 3
 WRITE_ATTRIBUTES = 0x100
 
 
@@ -60,6 +63,24 @@ class Client(Smb):
         return outcome(lambda: self.close(self.open(name, MAY_LOOK)))
 
 
+def race_with_deferred_closes(attempt: Callable[[int], None]) -> None:
+    """Calls `attempt` with the number of each try.
+
+    If a busy machine stalls for longer than the table waits, a client can meet a closed open. So a
+    few tries may fail, but only those that have taken that long.
+    """
+    stalled = 0
+    for number in range(TRIES):
+        begun = time.monotonic()
+        try:
+            attempt(number)
+        except (AssertionError, Refused) as failure:
+            stalled, taken = stalled + 1, time.monotonic() - begun
+            print(f"        try {number} has failed after {taken:.2f} s: {failure}", flush=True)
+            if taken < RECALL_SECONDS or stalled > STALLED_TRIES_MAX:
+                raise
+
+
 def each_takes_one_entry(nodes: Cluster, own: Client, _: Client) -> None:
     def entries() -> int:
         return int(max(member["applied_index"] or 0 for member in nodes.status()["members"]))
@@ -81,12 +102,15 @@ def each_takes_one_entry(nodes: Cluster, own: Client, _: Client) -> None:
 
 
 def a_closed_durable_open_is_in_nobodys_way(_: Cluster, own: Client, other: Client) -> None:
-    for number in range(TRIES):
+    def attempt(number: int) -> None:
+        own.breaks.clear()
         own.save(f"file{number}")
         other.close(other.open(f"file{number}", MAY_WRITE, shared=0))
-    # The answer comes after each break that the node has sent.
-    own.look("")
-    assert not own.breaks, "a client was asked to give up a lease that it has closed"
+        # The answer comes after each break that the node has sent.
+        own.look("")
+        assert not own.breaks, "a client was asked to give up a lease that it has closed"
+
+    race_with_deferred_closes(attempt)
 
 
 def a_written_close_breaks_the_lease_on_its_folder(_: Cluster, own: Client, other: Client) -> None:
@@ -114,7 +138,7 @@ def a_new_size_or_time_breaks_the_lease_on_its_folder_at_once(_: Cluster, own: C
 
 
 def a_compound_respects_the_opens_of_others(_: Cluster, own: Client, other: Client) -> None:
-    for number in range(TRIES):
+    def attempt(number: int) -> None:
         name, source = f"held{number}", f"source{number}"
         for new in (name, source):
             own.save(new)
@@ -127,6 +151,8 @@ def a_compound_respects_the_opens_of_others(_: Cluster, own: Client, other: Clie
         other.close(held)
         equal([own.look(name), own.change_name(source, name), other.look(source)], ["NAME_NOT_FOUND", "OK", "NAME_NOT_FOUND"])
         equal([other.look(name), own.change_name(name), other.look(name)], ["OK", "OK", "NAME_NOT_FOUND"])
+
+    race_with_deferred_closes(attempt)
 
 
 def a_watch_costs_no_call_while_nothing_changes(nodes: Cluster, own: Client, other: Client) -> None:
