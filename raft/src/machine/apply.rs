@@ -80,17 +80,42 @@ impl Machine {
             if let Some(request) = request {
                 timer.stop("apply", &request.id, Some(id.index));
             }
-            self.outbox.post(id.index, effects);
+            self.post(id.index, effects);
         }
         if let Some(order) = order {
             let effects = self.state.apply_order(&order);
-            self.outbox.post(id.index, effects);
+            self.post(id.index, effects);
         }
         self.applied_bytes += batch.0.len() as u64;
         if self.markers.is_due(id.index, before, self.state.now()) {
             self.markers.remember(id.index, self.hash());
         }
         Ok(())
+    }
+
+    /// Puts effects into the servers' mailboxes.
+    ///
+    /// A server that is awake reads an answer at once. It then skips its checks for renames and
+    /// deletions if their counts show none, so the counts have to be published first.
+    fn post(&mut self, index: u64, effects: Vec<Effect>) {
+        if self.intents.borrow().name_changes != self.state.intent_counts().name_changes {
+            self.publish_intent_counts();
+        }
+        // No task waits for this count, so the update wakes none.
+        self.progress.send_if_modified(|progress| {
+            progress.deleting = self.state.deleting();
+            false
+        });
+        self.outbox.post(index, effects);
+    }
+
+    fn publish_intent_counts(&self) {
+        let counts = self.state.intent_counts();
+        // Each rename counts. Only a doubt or a new rule level is worth waking a task.
+        self.intents.send_if_modified(|known| {
+            let before = std::mem::replace(known, counts);
+            before.rule_level != counts.rule_level || counts.in_doubt > 0 && before != counts
+        });
     }
 
     fn apply_action(&mut self, entry: ActionEntry) -> Vec<Effect> {
@@ -119,12 +144,7 @@ impl Machine {
         if self.catalog.borrow().version() != self.state.catalog().version() {
             self.catalog.send_replace(self.state.catalog().clone());
         }
-        let counts = self.state.intent_counts();
-        // Each rename counts. Only a doubt or a new rule level is worth waking a task.
-        self.intents.send_if_modified(|known| {
-            let before = std::mem::replace(known, counts);
-            before.rule_level != counts.rule_level || counts.in_doubt > 0 && before != counts
-        });
+        self.publish_intent_counts();
         let changes = self.state.fencing_changes();
         self.fencing.send_if_modified(|known| std::mem::replace(known, changes) != changes);
         self.progress.send_replace(Progress {

@@ -81,9 +81,10 @@ impl Machine {
         self.membership = meta.last_membership.clone();
         self.markers.clear();
         self.checkpoint_all = true;
-        self.outbox.replaced(&self.state, self.applied.map_or(0, |id| id.index));
         self.tell_loaded();
+        // A server has to find the new counts when it reads an answer.
         self.publish();
+        self.outbox.replaced(&self.state, self.applied.map_or(0, |id| id.index));
         Ok(())
     }
 

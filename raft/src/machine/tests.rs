@@ -3,5 +3,6 @@
 mod attach;
 mod check;
 mod checkpoint;
+mod counts;
 mod snapshot;
 mod support;
