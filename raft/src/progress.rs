@@ -8,6 +8,8 @@ use crate::codec::entry::Check;
 use crate::types::LogId;
 
 /// How far a node's state is, published after each batch of applied entries.
+///
+/// `rule_level` and `deleting` are also updated within a batch, so they can be ahead of `applied`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
     /// The last applied entry.

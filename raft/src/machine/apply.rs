@@ -80,11 +80,11 @@ impl Machine {
             if let Some(request) = request {
                 timer.stop("apply", &request.id, Some(id.index));
             }
-            self.post(id.index, effects);
+            self.publish_and_post(id.index, effects);
         }
         if let Some(order) = order {
             let effects = self.state.apply_order(&order);
-            self.post(id.index, effects);
+            self.publish_and_post(id.index, effects);
         }
         self.applied_bytes += batch.0.len() as u64;
         if self.markers.is_due(id.index, before, self.state.now()) {
@@ -93,17 +93,15 @@ impl Machine {
         Ok(())
     }
 
-    /// Puts effects into the servers' mailboxes.
+    /// Publishes the values that servers check after an answer, and then posts the effects.
     ///
-    /// A server that is awake reads an answer at once. It then skips its checks for renames and
-    /// deletions if their counts show none, so the counts have to be published first.
-    fn post(&mut self, index: u64, effects: Vec<Effect>) {
-        if self.intents.borrow().name_changes != self.state.intent_counts().name_changes {
-            self.publish_intent_counts();
-        }
-        // No task waits for this count, so the update wakes none.
+    /// A server can read its mailbox before [`publish`](Machine::publish) runs. With an outdated
+    /// `name_changes`, `deleting` or `rule_level`, it would skip checks that the answer needs.
+    fn publish_and_post(&mut self, index: u64, effects: Vec<Effect>) {
+        self.publish_intent_counts();
+        // This update wakes no task, because `publish` will.
         self.progress.send_if_modified(|progress| {
-            progress.deleting = self.state.deleting();
+            (progress.deleting, progress.rule_level) = (self.state.deleting(), self.state.rule_level());
             false
         });
         self.outbox.post(index, effects);
@@ -111,7 +109,7 @@ impl Machine {
 
     fn publish_intent_counts(&self) {
         let counts = self.state.intent_counts();
-        // Each rename counts. Only a doubt or a new rule level is worth waking a task.
+        // The counts change with every rename, so only a doubt or a new rule level wakes a task.
         self.intents.send_if_modified(|known| {
             let before = std::mem::replace(known, counts);
             before.rule_level != counts.rule_level || counts.in_doubt > 0 && before != counts

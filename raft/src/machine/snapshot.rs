@@ -82,7 +82,7 @@ impl Machine {
         self.markers.clear();
         self.checkpoint_all = true;
         self.tell_loaded();
-        // A server has to find the new counts when it reads an answer.
+        // The answers come last, for the same reason as in `publish_and_post`.
         self.publish();
         self.outbox.replaced(&self.state, self.applied.map_or(0, |id| id.index));
         Ok(())

@@ -90,7 +90,8 @@ impl Outbox {
         Ok(Attachment::new(server, incarnation, mailbox, self.refills.clone()))
     }
 
-    /// Sorts in what one log entry caused. Nobody is woken until [`flush`](Outbox::flush).
+    /// Puts a log entry's effects into the mailboxes. An attached server can read them at once, but
+    /// only [`flush`](Outbox::flush) wakes it.
     pub(crate) fn post(&mut self, index: u64, effects: Vec<Effect>) {
         if effects.is_empty() {
             return;

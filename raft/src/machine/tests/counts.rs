@@ -1,4 +1,4 @@
-//! A server that reads an answer finds the counts that belong to it.
+//! The counts of renames and deletions are published before a server can read an answer.
 
 use std::sync::Arc;
 
@@ -13,8 +13,8 @@ use crate::codec::entry::BatchWriter;
 use crate::machine::{Machine, MachineConfig, Opened};
 use crate::types::LogEntry;
 
-/// Applies the entries as the start of a longer run, and checks that server 1 can read answers.
-fn apply_without_ending_the_run(machine: &mut Machine, entries: [LogEntry; 2]) {
+/// Applies the entries as the start of a longer batch, and checks that server 1 can read answers.
+fn apply_without_ending_the_batch<const N: usize>(machine: &mut Machine, entries: [LogEntry; N]) {
     let attachment = machine.attach(server(1), LIFE, 0).unwrap();
     // An attachment begins with the earlier answers.
     attachment.recv().now_or_never().unwrap().unwrap();
@@ -33,16 +33,18 @@ fn intent_entry(log: &mut Log, command: IntentCommand) -> LogEntry {
 
 #[tokio::test]
 async fn a_change_of_names_is_counted_before_its_answer_can_be_read() {
-    let Opened { mut machine, .. } = in_memory(MachineConfig::default()).await;
+    let Opened { mut machine, progress, .. } = in_memory(MachineConfig::default()).await;
     let (mut log, counts) = (Log::new(), machine.intents.subscribe());
     feed(&mut machine, log.two_clients()).await.unwrap();
     let raise = lease::Entry { request: None, ..log.ask(2, Command::RaiseRules { level: INTENTS_SINCE }) };
-    feed(&mut machine, [log.entry(None, &[raise])]).await.unwrap();
+    let raise = log.entry(None, &[raise]);
 
     let Open { file, name, .. } = open(1, 1, Caching::RWH);
     let intend = IntentCommand::Intend(Arc::new(Intent::new(file, name, FileId::from_u128(9), NameChange::Remove)));
+    // The intent is the third request of server 1.
     let settle = IntentCommand::Settle { intent: Sequence::new(3), settlement: Settlement::Done };
-    apply_without_ending_the_run(&mut machine, [intend, settle].map(|command| intent_entry(&mut log, command)));
+    apply_without_ending_the_batch(&mut machine, [raise, intent_entry(&mut log, intend), intent_entry(&mut log, settle)]);
+    assert_eq!(progress.borrow().rule_level, INTENTS_SINCE);
     assert_eq!(counts.borrow().name_changes, 1);
 }
 
@@ -56,6 +58,6 @@ async fn a_mark_for_deletion_is_counted_before_its_answer_can_be_read() {
     let mark =
         Command::Operate { session: SessionId::new(1), open: OpenId::new(1), operation: Operation::Dispose { delete: true } };
     let requests = [opening, mark].map(|command| log.ask(1, command));
-    apply_without_ending_the_run(&mut machine, requests.map(|request| log.entry(None, &[request])));
+    apply_without_ending_the_batch(&mut machine, requests.map(|request| log.entry(None, &[request])));
     assert_eq!(progress.borrow().deleting, 1);
 }
