@@ -11,6 +11,7 @@ mod mac;
 mod prepare;
 mod reclaim;
 mod repeated;
+mod replay;
 mod rights;
 mod special;
 mod target;
@@ -129,15 +130,14 @@ impl Share {
     /// Answers a replay whose open the table has already. A client without room gets that answer
     /// too, because it could never close the open otherwise.
     async fn only_replay(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Option<Created>> {
-        let wanted = wanted.checked(&self.config(), &caller.token)?;
-        let Some(opened) = ask::ask_replay(caller, self, &wanted).await? else { return Ok(None) };
-        again::replayed(caller, self, &wanted, opened).await.inspect(|created| caller.hold(&created.open)).map(Some)
+        let wanted = Arc::new(wanted.checked(&self.config(), &caller.token)?);
+        Ok(replay::find_and_answer(caller, self, &wanted).await?.inspect(|created| caller.hold(&created.open)))
     }
 
     async fn open_file(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted, maker: Option<Arc<Maker>>) -> Result<Created> {
         let wanted = Arc::new(wanted.checked(&self.config(), &caller.token)?);
-        if let Some(opened) = ask::ask_replay(caller, self, &wanted).await? {
-            return again::replayed(caller, self, &wanted, opened).await;
+        if let Some(created) = replay::find_and_answer(caller, self, &wanted).await? {
+            return Ok(created);
         }
         let maker = maker.unwrap_or_else(|| Maker::new(&caller.service, self, caller.waiter.departure()));
         if let Some(linux) = caller.waiter.linux_client().filter(|_| wanted.gets_mark()) {
@@ -225,7 +225,7 @@ impl Share {
         };
         if opened.before.is_some() {
             target.take_back(caller, self).await;
-            return again::replayed(caller, self, wanted, opened).await.map(Some);
+            return Box::pin(replay::answer(caller, self, wanted, (opened, begun))).await;
         }
         // The table holds an open back while a name of its file changes, and then grants it for the file that had the name.
         let doubted = (!target.made && (has_moved || caller.service.may_have_changed_names(mark))).then_some(path);
@@ -295,7 +295,7 @@ async fn settle(
         {
             return Ok(None);
         }
-        prepare(caller, wanted, &open, &target, (&opened, begun)).await
+        prepare(caller, wanted, &open, (made, target.first_look.clone()), (&opened, begun)).await
     };
     let stat = match prepared.await {
         Ok(Some(stat)) => stat,

@@ -1,5 +1,6 @@
 //! Sessions and tree connects (MS-SMB2 3.3.1.8, 3.3.1.9).
 
+mod creates;
 mod repeat_window;
 mod usage;
 
@@ -15,6 +16,7 @@ use lease::{ClientGuid, ConnectionId, CreateGuid, LeaseKey, OpenId, SessionId};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
+use self::creates::RunningCreates;
 use self::repeat_window::RepeatWindow;
 pub(crate) use self::usage::Usage;
 use crate::connection::Connection;
@@ -63,6 +65,7 @@ pub(crate) struct Session {
     trees: Mutex<BTreeMap<u32, Arc<Tree>>>,
     tree_last: AtomicU32,
     opens: Mutex<BTreeMap<OpenId, Arc<Open>>>,
+    pub(crate) running_creates: RunningCreates,
     /// Nothing is opened in it any more.
     ended: AtomicBool,
     _charged: Vec<Charged>,
@@ -167,6 +170,7 @@ impl Session {
             trees: Mutex::default(),
             tree_last: AtomicU32::new(0),
             opens: Mutex::default(),
+            running_creates: RunningCreates::default(),
             ended: AtomicBool::new(false),
             _charged: charged,
         }

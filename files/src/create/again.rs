@@ -5,10 +5,10 @@ use std::sync::Arc;
 use lease::{CreateGuid, Durable, FileKey, Grant, LeaseRequest, OpenId, OpenedAs, OplockLevel, Reconnect, Rejection, Seal};
 use storage::Error::{AccessDenied, Busy, Exhausted, InvalidName, Io, NotDirectory, NotFound, PathNotFound, Unavailable};
 use storage::{Handle, SmbPath, fold};
-use tenure_sdk::{CallError, Opened, Reconnected};
+use tenure_sdk::{CallError, Reconnected};
 
+use super::Created;
 use super::rights::maximal;
-use super::{Created, Wanted};
 use crate::budget::Kept;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -32,14 +32,14 @@ pub struct Reconnecting {
 }
 
 /// An open that the table has given to the session.
-struct Regranted {
-    id: OpenId,
-    seal: Option<Seal>,
-    create_guid: Option<CreateGuid>,
-    before: OpenedAs,
-    lease: Option<Grant>,
-    oplock: OplockLevel,
-    durable: Option<Durable>,
+pub(super) struct Regranted {
+    pub(super) id: OpenId,
+    pub(super) seal: Option<Seal>,
+    pub(super) create_guid: Option<CreateGuid>,
+    pub(super) before: OpenedAs,
+    pub(super) lease: Option<Grant>,
+    pub(super) oplock: OplockLevel,
+    pub(super) durable: Option<Durable>,
 }
 
 impl Share {
@@ -120,22 +120,8 @@ async fn file_known_as(caller: &Caller<'_>, request: &Reconnect, path: &SmbPath)
     Ok(known.filter(|(_, paths)| paths.iter().any(is_meant)).map(|(file, _)| file))
 }
 
-/// Answers a replay. Nothing is done to the file again, and the client is told what the first request has done to it.
-pub(super) async fn replayed(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &Wanted, opened: Opened) -> Result<Created> {
-    let Opened { open: id, lease, oplock, durable, before, .. } = opened;
-    let before = before.ok_or(NotFound)?;
-    let action = match before.action {
-        lease::CreateAction::Opened => CreateAction::Opened,
-        lease::CreateAction::Created => CreateAction::Created,
-        lease::CreateAction::Overwritten => CreateAction::Overwritten,
-        lease::CreateAction::Superseded => CreateAction::Superseded,
-    };
-    let regranted = Regranted { id, seal: None, create_guid: wanted.create_guid(), before, lease, oplock, durable };
-    Ok(Created { action, ..serve_again(caller, share, regranted, (None, None)).await? })
-}
-
 /// Opens the file, unless the session has it open or the request has `found` it. The open keeps the rights that it was granted, as far as its share still allows them.
-async fn serve_again(
+pub(super) async fn serve_again(
     caller: &mut Caller<'_>,
     share: &Arc<Share>,
     regranted: Regranted,

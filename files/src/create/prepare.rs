@@ -8,7 +8,6 @@ use storage::{Attributes, Extra, FirstLook, Handle, Kind, Stat};
 use tenure_sdk::Opened;
 
 use super::Wanted;
-use super::target::Target;
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::extended;
@@ -21,10 +20,10 @@ pub(super) async fn prepare(
     caller: &mut Caller<'_>,
     wanted: &Arc<Wanted>,
     open: &Open,
-    target: &Target,
+    (made, look): (bool, Option<Box<FirstLook>>),
     (opened, begun): (&Opened, Instant),
 ) -> Result<Option<Stat>> {
-    let (asked, made, look) = (Arc::clone(wanted), target.made, target.first_look.clone());
+    let asked = Arc::clone(wanted);
     let prepare = move |handle: &Handle| prepare_file(handle, &asked, made, look.as_deref());
     if made || !wanted.overwrites() {
         let stat = open.run(caller, Cost::short_if(wanted.allocation.is_none()), prepare).await?;

@@ -71,6 +71,14 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         return Err(NtStatus::INSUFFICIENT_RESOURCES.into());
     }
     let query = ServerQuery::find(&request.contexts).map_err(malformed)?;
+    let _reservation = match &request.contexts.durable_v2 {
+        Some(durable) => {
+            let is_replay = context.header.flags.contains(wire::HeaderFlags::REPLAY);
+            let refusal = if is_replay { NtStatus::FILE_NOT_AVAILABLE } else { NtStatus::DUPLICATE_OBJECTID };
+            Some(context.session()?.running_creates.reserve(durable.create_guid).await.ok_or(refusal)?)
+        }
+        None => None,
+    };
     let created = match reconnect::wanted(context, &request)? {
         Some(again) => reconnect::answer(context, share, &request, again).await?,
         None => open::open(context, share, &request).await?,
