@@ -129,7 +129,11 @@ impl Share {
 
     /// Answers a replay whose open the table has already. A client without room gets that answer
     /// too, because it could never close the open otherwise.
-    async fn only_replay(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Option<Created>> {
+    async fn only_replay(self: &Arc<Self>, caller: &mut Caller<'_>, mut wanted: Wanted) -> Result<Option<Created>> {
+        if !wanted.replay {
+            return Ok(None);
+        }
+        wanted.path = self.spelled(caller, wanted.path).await?;
         let wanted = Arc::new(wanted.checked(&self.config(), &caller.token)?);
         Ok(replay::find_and_answer(caller, self, &wanted).await?.inspect(|created| caller.hold(&created.open)))
     }

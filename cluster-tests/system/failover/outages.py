@@ -15,18 +15,25 @@ from harness.host import PATIENCE, equal, has, logged, run, start, suspend, unti
 from harness.machines import NODES, ip
 from harness.raw import outcome
 from harness.raw_smb import (
+    CREATE,
     MAY_DELETE,
     NEW,
     RENAME,
+    REPLAY,
     SET,
+    H,
+    R,
     Returning,
     Smb,
+    W,
+    durable_lease,
     new_name,
     setting,
 )
 from harness.runner import Checks
 from history.durable import FAILED, DurableFile
 from history.lab import HOSTS, POOL, STORAGES, Lab
+from history.replays import overwrite, persistent
 
 ALONE = "it times failovers"
 # Longer than any time after which a node or the leader acts on a call that hangs.
@@ -193,6 +200,24 @@ def a_machine_is_back_at_once(lab: Lab) -> None:
     lab.await_fences("Ceph evicts client.")
 
 
+def overwrites_are_replayed_after_a_fence(lab: Lab) -> None:
+    """The clients act as if they had missed the responses. The fence damages the durable handle."""
+    paths = [lab.points[0] / share / "overwritten" for share in ("available", "plain")]
+    requests = [overwrite(paths[0], persistent()), overwrite(paths[1], durable_lease(R | H | W))]
+    clients = [Smb("alice", path.parent.name, HOSTS[1]) for path in paths]
+    for first, request in zip(clients, requests, strict=True):
+        # The replay flag rules an early answer out, so the table has the open.
+        first.call(CREATE, request, REPLAY)
+    with lab.fault("network", 2):
+        for first, request in zip(clients, requests, strict=True):
+            second = Smb("alice", first.share, HOSTS[0], guid=first.guid, previous=first.session)
+            file = second.call(CREATE, request, REPLAY)[128:144]
+            second.write(file, b"new")
+            second.close(file)
+    equal([path.read_bytes() for path in paths], [b"new"] * 2)
+    lab.await_fences("Ceph evicts client.")
+
+
 def ceph_evicts_a_mount_by_itself(lab: Lab) -> None:
     """ceph-fuse then drops its unstored writes, and fsync(2) succeeds."""
     copy, _ = writing_on_n2(lab, "evicted")
@@ -315,6 +340,6 @@ def checks() -> Checks:
         of_storage = (an_osd_is_away, the_metadata_server_is_away, the_metadata_server_fails_over, the_pool_is_full, ceph_evicts_a_mount_by_itself)
         of_one = (the_leader_loses_its_storage_network, a_rename_hangs_on_a_fenced_machine, a_machine_is_back_at_once, a_machine_goes_off_after_its_node_has_died)
         of_several = (a_node_pauses_while_the_monitors_are_away, two_machines_are_away_for_a_minute, all_machines_lose_their_power)
-        for check in (*of_storage, *of_one, *of_several, a_machine_is_lost_with_two_metadata_servers):
+        for check in (*of_storage, *of_one, overwrites_are_replayed_after_a_fence, *of_several, a_machine_is_lost_with_two_metadata_servers):
             yield check.__name__, partial(check, lab)
     yield "a_local_disk_stalls", a_local_disk_stalls

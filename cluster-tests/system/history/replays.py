@@ -10,7 +10,24 @@ from pathlib import Path
 
 from harness.host import equal, start, until
 from harness.raw import outcome
-from harness.raw_smb import CREATE, MAY_WRITE, NEW, OVERWRITE_OR_NEW, REPLAY, SHARE_ALL, H, R, Returning, Smb, W, create_request, durable_lease
+from harness.raw_smb import (
+    CREATE,
+    MAY_DELETE,
+    MAY_WRITE,
+    NEW,
+    OPEN,
+    OPEN_OR_NEW,
+    OVERWRITE_OR_NEW,
+    REPLAY,
+    SHARE_ALL,
+    H,
+    R,
+    Returning,
+    Smb,
+    W,
+    create_request,
+    durable_lease,
+)
 from harness.runner import Checks
 
 from history.lab import HOSTS, STORAGES, Lab
@@ -76,6 +93,18 @@ def renamed_file_is_kept(lab: Lab, path: Path) -> None:
     equal((action, path.read_bytes()), (CREATED, b"new"))
 
 
+def own_rename_loses_nothing(path: Path) -> None:
+    """The client acts as if it had missed the response to a compound of a CREATE and a rename."""
+    for disposition, expected in ((OPEN, "NAME_NOT_FOUND"), (OPEN_OR_NEW, "OK")):
+        request = create_request(path.name, (MAY_DELETE, 0, disposition, 0), persistent())
+        first = Returning(path.parent.name, HOSTS[0]).connected()
+        first.put(path.name, OLD)
+        first.name(first.call(CREATE, request)[128:144], f"saved{disposition}")
+        second = Smb("alice", first.share, HOSTS[1], guid=first.guid, previous=first.session)
+        equal(outcome(second.call, CREATE, request, REPLAY), expected)
+        assert not path.exists(), "the replay has made an empty file, which its rename would put in the place of the saved one"
+
+
 def new_file_gets_its_attributes(lab: Lab, path: Path) -> None:
     attribute = struct.pack("<IBBH", 0, 0, 5, 4) + b"COLOR\0blue"
     request = create_request(path.name, (MAY_WRITE, SHARE_ALL, NEW, 0), persistent() | {b"ExtA": attribute})
@@ -104,5 +133,6 @@ def checks() -> Checks:
         ):
             yield f"the replay of a {name} overwrite empties the file", partial(file_is_emptied, lab, share / name, contexts)
         yield "a replay does not overwrite a file that has been renamed", partial(renamed_file_is_kept, lab, available / "renamed")
+        yield "a replay after the client's own rename makes no new file", partial(own_rename_loses_nothing, available / "draft")
         yield "a replay gives a new file its extended attributes", partial(new_file_gets_its_attributes, lab, available / "new")
         yield "a replay does not overtake the first request", partial(replay_does_not_overtake, lab, available / "overtaken")

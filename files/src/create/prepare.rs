@@ -16,6 +16,8 @@ use crate::share::Cost;
 use crate::terms::AccessMask;
 
 /// Brings the file into the state that is asked for. None if it is gone.
+///
+/// `made` is true for a new file. `look` has the metadata that the lookup has read, if any.
 pub(super) async fn prepare(
     caller: &mut Caller<'_>,
     wanted: &Arc<Wanted>,

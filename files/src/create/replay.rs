@@ -6,7 +6,8 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use storage::Error::{NotDirectory, NotFound, PathNotFound};
+use lease::OplockLevel;
+use storage::Error::{Busy, Exhausted, NotDirectory, NotFound, PathNotFound, Unavailable};
 use storage::{Handle, Stat};
 use tenure_sdk::Opened;
 
@@ -16,8 +17,9 @@ use super::{Created, Wanted, ask, withdraw};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::notify::Event;
+use crate::open::Open;
 use crate::share::{Cost, Share};
-use crate::terms::CreateAction;
+use crate::terms::{AccessMask, CreateAction, CreateDisposition, ShareAccess};
 
 /// Asks the table for the open of an earlier request. None means that the request has to run as an
 /// ordinary CREATE.
@@ -27,8 +29,8 @@ pub(super) async fn find_and_answer(caller: &mut Caller<'_>, share: &Arc<Share>,
     Box::pin(answer(caller, share, wanted, (opened, asked_at))).await
 }
 
-/// Gives the client the open of its first request. If the file has lost the requested name, this
-/// closes the open and returns none.
+/// Gives the client the open of its first request. If that open is of no use any more, this
+/// closes it and returns none.
 pub(super) async fn answer(
     caller: &mut Caller<'_>,
     share: &Arc<Share>,
@@ -42,47 +44,72 @@ pub(super) async fn answer(
         lease::CreateAction::Overwritten => CreateAction::Overwritten,
         lease::CreateAction::Superseded => CreateAction::Superseded,
     };
+    // If this session has the open, the first request has finished here.
+    let first_has_finished = caller.waiter.open(opened.open).is_some();
+    if !first_has_finished && wanted.overwrites() && opened.oplock == OplockLevel::LevelII {
+        // Other clients may have cached the file since the grant. Breaking their caching ends this
+        // oplock too.
+        opened.oplock = OplockLevel::None;
+    }
     let Opened { open: id, lease, oplock, durable, .. } = opened;
-    // A session gets an open only when its CREATE has finished.
-    let first_has_finished = caller.waiter.open(id).is_some();
     let regranted = Regranted { id, seal: None, create_guid: wanted.create_guid(), before, lease, oplock, durable };
     let created = Created { action, ..serve_again(caller, share, regranted, (Some(wanted.path.clone()), None)).await? };
     if first_has_finished {
         return Ok(Some(created));
     }
-    let finished = finish_first_request(caller, wanted, &created, (&opened, asked_at)).await;
-    if let Ok(Some(stat)) = finished {
-        return share.make_durable(caller, wanted, Created { stat, ..created }).await.map(Some);
+    match finish_first_request(caller, wanted, &created, (&opened, asked_at)).await {
+        Ok(Some(stat)) => share.make_durable(caller, wanted, Created { stat, ..created }).await.map(Some),
+        Err(error @ (Error::Unavailable | Error::File(Busy | Exhausted | Unavailable))) if durable.is_some() => {
+            // When the session ends, the table keeps the open for the client's next replay.
+            created.open.closed.cancel();
+            caller.waiter.disconnect();
+            Err(error)
+        }
+        unfinished => {
+            let withdrawn = withdraw(caller, Arc::into_inner(created.open).ok_or(Error::Unavailable)?).await;
+            unfinished.and(withdrawn).map(|()| None)
+        }
     }
-    let withdrawn = withdraw(caller, Arc::into_inner(created.open).ok_or(Error::Unavailable)?).await;
-    finished.and(withdrawn).map(|()| None)
 }
 
-/// Returns none if the file no longer has the requested name.
+/// Returns none if the request has to start again from the name.
 async fn finish_first_request(
     caller: &mut Caller<'_>,
     wanted: &Arc<Wanted>,
     Created { open, action, stat, .. }: &Created,
     grant: (&Opened, Instant),
 ) -> Result<Option<Stat>> {
-    if *action == CreateAction::Created {
-        // The requested allocation could cut off data that another client has written since.
-        let may_change = stat.size == 0 && !open.share.is_read_only_for(&caller.token);
-        return if may_change { prepare(caller, wanted, open, (true, None), grant).await } else { Ok(Some(*stat)) };
+    let made = *action == CreateAction::Created;
+    if *action == CreateAction::Opened {
+        return Ok((follows_renames(wanted, open) || has_requested_name(caller, wanted, open).await?).then_some(*stat));
     }
+    // Only an empty new file is prepared, because the allocation could cut off other clients' data.
+    if made && (stat.size > 0 || open.share.is_read_only_for(&caller.token)) {
+        return Ok(Some(*stat));
+    }
+    // A fence marks the lost node's handles as damaged, and those cannot empty a file.
+    if !made && (open.check_earlier_writes(caller).await.is_err() || !has_requested_name(caller, wanted, open).await?) {
+        return Ok(None);
+    }
+    // A client replays only an unanswered CREATE, so it has not written through this open.
+    let stat = prepare(caller, wanted, open, (made, None), grant).await?;
+    open.share.changes.tell(&[if made { Event::added(&open.handle) } else { Event::overwritten(&open.handle) }]);
+    Ok(stat)
+}
+
+/// True if the client gets this open of an existing file even if the file has another name by now.
+fn follows_renames(wanted: &Wanted, open: &Open) -> bool {
+    // The first request's compound may have renamed the file. Starting again would make an empty
+    // file, and rename it over the real one.
+    let could_replace_itself = open.access.contains(AccessMask::DELETE) && wanted.disposition != CreateDisposition::Open;
+    could_replace_itself || wanted.share_access.contains(ShareAccess::DELETE)
+}
+
+async fn has_requested_name(caller: &mut Caller<'_>, wanted: &Wanted, open: &Open) -> Result<bool> {
     let path = wanted.path.base();
     let has_name = move |handle: &Handle| match handle.volume().lookup(&path) {
         Err(PathNotFound | NotDirectory) => Ok(false),
         looked => Ok(looked?.found.is_some_and(|found| found.id == handle.id())),
     };
-    if !open.run(caller, Cost::Short, has_name).await? {
-        return Ok(None);
-    }
-    if *action == CreateAction::Opened {
-        return Ok(Some(*stat));
-    }
-    // The client has had no response, so the file cannot hold any of its writes yet.
-    let stat = prepare(caller, wanted, open, (false, None), grant).await?;
-    open.share.changes.tell(&[Event::overwritten(&open.handle)]);
-    Ok(stat)
+    Ok(open.run(caller, Cost::Short, has_name).await?)
 }

@@ -114,7 +114,7 @@ impl Open {
     ///
     /// The reconnect itself succeeds. After a refused reconnect, the Linux client would open the
     /// file anew, and the application would get no error.
-    pub(super) async fn check_earlier_writes(&self, caller: &mut Caller<'_>) -> Result<()> {
+    pub(crate) async fn check_earlier_writes(&self, caller: &mut Caller<'_>) -> Result<()> {
         let Some(tracked) = self.tracked() else { return Ok(()) };
         let is_damaged = if let Some(known) = tracked.damage_so_far() {
             known

@@ -10,7 +10,7 @@ use lease::CreateGuid;
 use tokio::sync::watch;
 
 /// A request waits this long for an earlier one. The time is short, because the earlier request
-/// may be waiting for a lease break, and the client then expects a refusal.
+/// may wait for a lease break, and the client expects STATUS_FILE_NOT_AVAILABLE meanwhile.
 const WAIT_MAX: Duration = Duration::from_millis(250);
 
 /// The CreateGuids of a session's unfinished CREATE requests.
@@ -25,7 +25,7 @@ pub(crate) struct Reservation {
 }
 
 impl RunningCreates {
-    /// Returns none if another request keeps the CreateGuid for longer than [`WAIT_MAX`].
+    /// Returns none if any one request keeps the CreateGuid for longer than [`WAIT_MAX`].
     pub(crate) async fn reserve(&self, guid: CreateGuid) -> Option<Reservation> {
         while !self.0.send_if_modified(|running| running.insert(guid)) {
             let mut changes = self.0.subscribe();
