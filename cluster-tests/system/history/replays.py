@@ -93,6 +93,11 @@ def renamed_file_is_kept(lab: Lab, path: Path) -> None:
     equal((action, path.read_bytes()), (CREATED, b"new"))
 
 
+def deleted_file_is_made_again(lab: Lab, path: Path) -> None:
+    action = replay_after_kill(lab, path, overwrite(path, persistent()), meanwhile=path.unlink)
+    equal((action, path.read_bytes()), (CREATED, b"new"))
+
+
 def own_rename_loses_nothing(path: Path) -> None:
     """The client acts as if it had missed the response to a compound of a CREATE and a rename."""
     for disposition, expected in ((OPEN, "NAME_NOT_FOUND"), (OPEN_OR_NEW, "OK")):
@@ -133,6 +138,7 @@ def checks() -> Checks:
         ):
             yield f"the replay of a {name} overwrite empties the file", partial(file_is_emptied, lab, share / name, contexts)
         yield "a replay does not overwrite a file that has been renamed", partial(renamed_file_is_kept, lab, available / "renamed")
+        yield "a replay makes a file again that the host has deleted", partial(deleted_file_is_made_again, lab, available / "deleted")
         yield "a replay after the client's own rename makes no new file", partial(own_rename_loses_nothing, available / "draft")
         yield "a replay gives a new file its extended attributes", partial(new_file_gets_its_attributes, lab, available / "new")
         yield "a replay does not overtake the first request", partial(replay_does_not_overtake, lab, available / "overtaken")

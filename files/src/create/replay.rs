@@ -53,7 +53,13 @@ pub(super) async fn answer(
     }
     let Opened { open: id, lease, oplock, durable, .. } = opened;
     let regranted = Regranted { id, seal: None, create_guid: wanted.create_guid(), before, lease, oplock, durable };
-    let created = Created { action, ..serve_again(caller, share, regranted, (Some(wanted.path.clone()), None)).await? };
+    let created = match serve_again(caller, share, regranted, (Some(wanted.path.clone()), None)).await {
+        // The file is gone, so `serve_again` has closed the open. An overwrite may make a new file.
+        Err(Error::File(NotFound)) if wanted.overwrites() && !first_has_finished && !caller.service.may_miss_files_of(share) => {
+            return Ok(None);
+        }
+        served => Created { action, ..served? },
+    };
     if first_has_finished {
         return Ok(Some(created));
     }
