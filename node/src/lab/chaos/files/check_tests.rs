@@ -285,6 +285,16 @@ fn changes_of_names_may_race_only_until_the_upgrade_to_transactions() {
 }
 
 #[test]
+fn smb_and_nfs_may_both_delete_a_file_only_below_level_19() {
+    let upgraded = |old| [run(true, Some(old), &[]), vec![Happening { at: second(5), what: Happened::Upgraded }]].concat();
+    let nfs_removal = |at| Event { client: "nfs-2".to_owned(), ended: second(at), ..raced(2, None, Done) };
+    assert_eq!(broken(vec![raced(1, None, Done), nfs_removal(2)], &upgraded(18)), []);
+    for (new_name, at, old) in [(None, 2, 19), (None, 30, 18), (Some("a"), 2, 18)] {
+        assert_eq!(broken(vec![raced(1, new_name, Done), nfs_removal(at)], &upgraded(old)), [Rule::Race]);
+    }
+}
+
+#[test]
 fn refusals_of_healthy_nodes_are_counted_by_the_latest_fault() {
     let refused = |node, at| Event { node, ended: second(at), ..answered("FILE_NOT_AVAILABLE") };
     let events = [refused(1, 2), refused(2, 2), refused(0, 2), refused(1, 30)];

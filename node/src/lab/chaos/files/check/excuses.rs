@@ -140,10 +140,17 @@ impl Circumstances {
                     && self.is_attached
                     && self.meets(Effect::CutOff, newer.begun, newer.ended)
             }),
+            // Below this level, an SMB deletion and an NFS REMOVE of one file can both succeed.
+            (Rule::Race, What::Raced { leaves: None, .. }) if self.is_below(lease::OUTAGES_SINCE, event.ended) => {
+                earlier.first().is_some_and(|rival| {
+                    matches!(rival.what, What::Raced { leaves: None, .. })
+                        && rival.client.starts_with("nfs") != event.client.starts_with("nfs")
+                })
+            }
             (Rule::OwnLease, _) => self.may_land_late(event.ended),
             _ => false,
         };
-        is_allowed || (self.lacks_transactions(event.ended) && needs_transactions(rule, earlier, event))
+        is_allowed || (self.is_below(lease::INTENTS_SINCE, event.ended) && needs_transactions(rule, earlier, event))
     }
 
     /// The part of a client's wait during which the cluster could have served that client.
@@ -224,8 +231,9 @@ impl Circumstances {
         is_old || self.near(at).next().is_none() || self.near(at).any(|fault| !fault.effects.contains(&Effect::Orderly))
     }
 
-    fn lacks_transactions(&self, at: Moment) -> bool {
-        self.is_attached && self.starts_below(lease::INTENTS_SINCE) && at < self.upgraded.unwrap_or(Moment::END) + REPORTED_WITHIN
+    /// True if a request that has ended at this moment may have run below the rule level.
+    fn is_below(&self, rule_level: u32, at: Moment) -> bool {
+        self.is_attached && self.starts_below(rule_level) && at < self.upgraded.unwrap_or(Moment::END) + REPORTED_WITHIN
     }
 }
 
