@@ -55,7 +55,7 @@ WINDOWS_FILES = 100
 
 
 def linux(hosts: list[str], rounds: int) -> Times:
-    """Linux 6.1 in user mode. The clusters take turns."""
+    """Linux in user mode. The clusters take turns."""
     steps = [f"clock {host} '{row}' '{command}'" for _ in range(rounds) for host in hosts for row, command in LINUX_ROWS.items()]
     with guest(113, "\n".join([LINUX, *steps, "echo ended", "sleep infinity"])) as own:
         until("the client has ended", lambda: "ended" in (own / "output").read_text(), seconds=300 * rounds)

@@ -33,7 +33,6 @@ ip link set vec0 up
 ip addr add 10.0.0.{number}/24 dev vec0
 """
 GUEST = 120
-NEWER_KERNEL = Path(__file__).resolve().parents[3] / "target/linux-6.12"
 # This is shorter than the timeout of a lease break, so that an unanswered break fails its check.
 CALL_SECONDS_MAX = 30
 # With these options Linux asks the server each time.
@@ -55,12 +54,14 @@ def xstate_library() -> Path:
 
 def boot(number: int, script: str, taps: list[str], *options: str) -> tuple[subprocess.Popen[bytes], Path]:
     """Starts a guest like `guest`, on taps that exist. Returns its kernel's process too."""
+    program = OPTIONS.kernel / "usr/bin/linux.uml"
+    assert program.exists(), f"there is no {program}: run .ci/newer-kernel, or name another folder with --kernel"
     own = folder("guest")
     (own / "init").write_text(BOOT.format(own=own, number=number, kernel=OPTIONS.kernel) + script)
     (own / "init").chmod(0o755)
     links = [f"vec{index}:transport=tap,ifname={tap},depth=128,gro=1" for index, tap in enumerate(taps)]
     usual = f"root=/dev/root rootfstype=hostfs ro mem=1G uml_dir={own} con=null con0=null,fd:1 init={own}/init"
-    kernel = start(own / "console", "setsid", "env", f"LD_PRELOAD={xstate_library()}", OPTIONS.kernel / "usr/bin/linux.uml", *usual.split(), *links, *options)
+    kernel = start(own / "console", "setsid", "env", f"LD_PRELOAD={xstate_library()}", program, *usual.split(), *links, *options)
     try:
         until("the guest has started", (own / "output").exists)
     except AssertionError:
@@ -133,11 +134,3 @@ def booted() -> Iterator[Linux]:
     with guest(GUEST, SCRIPT) as own:
         until("the guest takes calls", lambda: "listening" in (own / "output").read_text())
         yield Linux()
-
-
-def booted_newer() -> contextlib.AbstractContextManager[Linux]:
-    """Boots Linux 6.12, unless `--kernel` names another kernel than the installed one."""
-    if OPTIONS.kernel == Path("/"):
-        assert (NEWER_KERNEL / "ready").exists(), "this test needs Linux 6.12: run .ci/newer-kernel"
-        OPTIONS.kernel = NEWER_KERNEL
-    return booted()

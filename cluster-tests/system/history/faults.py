@@ -70,7 +70,7 @@ def change_catalog(lab: Lab, *_: float) -> None:
     lab.insist("share", "remove", name)
 
 
-# The rules have to know each of these kinds too: see `KINDS` in node/src/lab/chaos/files/check/excuses.rs.
+# The rules have to know each of these kinds too: see `KINDS` in node/lab/src/chaos/files/check/excuses.rs.
 ALL: dict[str, Callable[[Lab, int, float], None]] = {
     # The clients carry this one out themselves when they hear of it.
     "reset": lambda *_: None,

@@ -247,6 +247,17 @@ def check_smb_clients_use_the_same_files() -> None:
             linux.call(guest_calls.unlock, descriptor)
             equal(status(file.lock, True), OK)
 
+    def a_lock_of_another_nfs_client_is_reported_as_taken() -> None:
+        """The refusal has a field for the holder's name, and Linux 6.12 has little room for that."""
+        holder = opened("contended")
+        rival = linux.call(os.open, linux.mount("10.0.0.3:/both") / "contended", os.O_RDWR)
+        linux.call(guest_calls.lock, holder)
+        equal(linux.error(guest_calls.lock, rival), "EAGAIN")
+        equal(linux.call(guest_calls.lock_in_the_way, rival), (0, 8))
+        linux.call(os.close, holder)
+        linux.call(guest_calls.lock, rival)
+        linux.call(os.close, rival)
+
     def share_modes_bind_both() -> None:
         deny_writes = partial(smb.open, "shared", access=READ, shared=OTHERS_READ)
         descriptor = opened("shared")
@@ -335,6 +346,7 @@ def check_smb_clients_use_the_same_files() -> None:
             partial(handles_last, "host", lambda old, new: os.rename(host / old, host / new)),
             operators_see_the_client,
             operators_close_and_evict,
+            a_lock_of_another_nfs_client_is_reported_as_taken,
         )
 
 

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
-from harness.guest import booted_newer
+from harness.guest import booted
 from harness.host import equal
 from harness.machines import holders
 from harness.options import OPTIONS
@@ -25,7 +25,7 @@ def programs_notice_nothing(storage: str) -> None:
     dice = random.Random(OPTIONS.seed)
     with Lab(STORAGES[storage]) as lab:
         lab.serve(["plain", "available"])
-        with ThreadPoolExecutor(2 * len(MOUNTS)) as calls, booted_newer() as linux:
+        with ThreadPoolExecutor(2 * len(MOUNTS)) as calls, booted() as linux:
             points = {name: linux.mount(f"//{POOL[0]}/{share}", options, "cifs") for name, (share, options) in MOUNTS.items()}
             work = partial(linux.call, workloads.mixed, seconds=300 + 60 * OPTIONS.rounds)
             programs = {f"{name}{copy}": calls.submit(work, point, f"{name}{copy}", STOP) for name, point in points.items() for copy in (1, 2)}

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from harness import guest_calls
 from harness.cluster import Cluster
-from harness.guest import Linux, booted_newer
+from harness.guest import Linux, booted
 from harness.host import each, equal
 
 from programs import workloads
@@ -88,7 +88,7 @@ class Stage:
 
 
 def check_repeats() -> None:
-    with with_ann() as cluster, booted_newer() as linux:
+    with with_ann() as cluster, booted() as linux:
         plain, posix = Stage(cluster, linux, PLAIN, "permissions=windows"), Stage(cluster, linux, POSIX, "permissions=unix")
         persistent = Stage(cluster, linux, PLAIN, "permissions=windows", "continuously_available=true")
         each(

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from harness import guest_calls
 from harness.cluster import Cluster
-from harness.guest import Linux, booted_newer
+from harness.guest import Linux, booted
 from harness.host import each, equal, has
 
 from programs import workloads
@@ -133,7 +133,7 @@ def an_older_share_stays_as_it_was(cluster: Cluster, linux: Linux) -> None:
 
 
 def check_unix_files() -> None:
-    with with_ann() as cluster, booted_newer() as linux:
+    with with_ann() as cluster, booted() as linux:
         shares = [partial(on_a_share, cluster, linux, permissions, options) for permissions in ("unix", "windows") for options in (PLAIN, POSIX)]
         others = (an_older_share_stays_as_it_was, the_bin_keeps_folders_apart_that_differ_in_case)
         each(*shares, *(partial(step, cluster, linux) for step in others))

@@ -117,12 +117,10 @@ impl Compound {
         // No program has a reserved lock yet, and perhaps none will claim it.
         Status::DELAY.when(!waits && matches!(holder, LockOwner::Nfs(holder) if is_stand_in(holder)))?;
         let length = if range.offset.saturating_add(range.length) == u64::MAX { u64::MAX } else { range.length };
-        // The table has only hashes of the names of owners.
-        let holder = match holder {
-            LockOwner::Open(open) => open.to_string(),
-            LockOwner::Nfs(holder) => holder.owner.to_string(),
-        };
-        self.out.u64(range.offset).u64(length).u32(if exclusive { 2 } else { 1 }).u64(0).bytes(holder.as_bytes());
+        self.out.u64(range.offset).u64(length).u32(if exclusive { 2 } else { 1 });
+        // The reply names no holder, because the table has only a hash of that name. The hash must
+        // not stand in for it: Linux 6.12 turns a name of more than 20 bytes into an I/O error.
+        self.out.u64(0).bytes(&[]);
         Err(Status::DENIED)
     }
 

@@ -10,7 +10,9 @@ use crate::stage::Stage;
 pub(crate) fn in_the_way(mut reply: Reply) -> Range {
     assert_eq!(reply.status, Status::Denied);
     let (offset, length, kind) = (reply.results.u64(), reply.results.u64(), reply.results.u32());
-    let _owner = (reply.results.u64(), reply.results.opaque());
+    let _client = reply.results.u64();
+    let holder = reply.results.opaque();
+    assert!(holder.len() <= 20, "Linux 6.12 has no room for a holder's name of {} bytes", holder.len());
     reply.results.end();
     Range { kind, offset, length }
 }
