@@ -1,6 +1,7 @@
 //! Running the built binary, and clusters of it.
 #![expect(dead_code, reason = "each test program uses a part of it")]
 
+pub(crate) mod disk;
 pub(crate) mod shell;
 
 use std::ops::{Deref, DerefMut};
@@ -41,11 +42,14 @@ pub(crate) fn err(output: &Output) -> String {
 pub(crate) fn until<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {
+        let begun = Instant::now();
         if let Some(found) = found() {
             return found;
         }
         assert!(Instant::now() < deadline, "waited in vain for {what}");
-        std::thread::sleep(Duration::from_millis(20));
+        // Most tries start a process. The pause grows with their cost, so that a busy machine has
+        // time left for the nodes.
+        std::thread::sleep(begun.elapsed().clamp(Duration::from_millis(20), Duration::from_millis(500)));
     }
 }
 
@@ -113,7 +117,7 @@ impl Nodes {
     /// Writes the configuration of a node; `rest` says how it comes into the cluster.
     pub(crate) fn configure(&self, node: u64, rest: &str) {
         // Generous timings: these tests are about what happens, and share the machine with others.
-        let rest = format!("{rest}\n[timings]\nheartbeat = \"100ms\"\nelection_min = \"500ms\"\nelection_max = \"1s\"\n");
+        let rest = format!("{rest}\n[timings]\nheartbeat = \"200ms\"\nelection_min = \"1s\"\nelection_max = \"2s\"\n");
         self.launcher.configure(node, &rest).expect("a configuration is written");
     }
 
@@ -186,7 +190,11 @@ impl Nodes {
     /// An SMB server with a client that has a file open under RWH, and a durable handle if it asks for one.
     pub(crate) async fn holder(&self, durable: Option<DurableRequest>) -> (Server, Notices) {
         let dialer = self.server.as_ref().map(|certificates| Tls::load(certificates).expect("they are there").dialer());
-        let options = ServerOptions { dialer, ..ServerOptions::new(ServerId::new(900), self.addresses.values().cloned()) };
+        let options = ServerOptions {
+            dialer,
+            call_timeout: PATIENCE,
+            ..ServerOptions::new(ServerId::new(900), self.addresses.values().cloned())
+        };
         let (server, notices) = Server::start(options).await.expect("attached");
         let session = server.start_session(ClientGuid::from_u128(0xc1), ConnectionId::new(1)).await.expect("a session");
         let open = Open {
@@ -223,6 +231,15 @@ impl Nodes {
     pub(crate) fn ask(&self, arguments: &[&str]) -> serde_json::Value {
         let output = self.operate(&[arguments, &["-o", "json"]].concat());
         serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{arguments:?}: {}{}", out(&output), err(&output)))
+    }
+
+    /// Waits until the report of `tenure status` meets a condition, and returns that report. A single
+    /// report proves little on a busy machine, because the command gives each node one second.
+    pub(crate) fn status_when(&self, what: &str, holds: impl Fn(&serde_json::Value) -> bool) -> serde_json::Value {
+        until(what, || {
+            let output = self.operate(&["status", "-o", "json"]);
+            serde_json::from_slice(&output.stdout).ok().filter(&holds)
+        })
     }
 
     /// Waits until all running members are up and one leads; its number.

@@ -5,6 +5,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
+use crate::common::disk::{as_with_room, is_nearly_full};
 use crate::common::{Nodes, err, out};
 
 /// How long the page has to refresh itself, in milliseconds.
@@ -70,9 +71,10 @@ fn a_browser_shows_the_page_and_has_nothing_to_complain_of() {
     let picture = std::env::temp_dir().join("tenure-status.png");
     let profile = nodes.folder.path().join("profile");
     let browse = |what: &str| browse(&profile, "1100,1500", what, &format!("http://{page}/"));
-    let shown = browse("--dump-dom");
+    let shown = as_with_room(&browse("--dump-dom"));
     assert!(shown.contains("Healthy: n1 leads") && shown.contains(">n1</td>"), "{shown}");
-    assert!(shown.contains("<p id=\"summary\" class=\"warning\">"), "one node alone survives no failure: {shown}");
+    let has_mood = |mood: &str| shown.contains(&format!("<p id=\"summary\" class=\"{mood}\">"));
+    assert!(has_mood("warning") || (is_nearly_full() && has_mood("bad")), "one node alone survives no failure: {shown}");
     // The script has asked for the page again by now, and was answered.
     assert!(shown.contains("id=\"silent\" class=\"bad\" role=\"status\" hidden"), "{shown}");
     browse(&format!("--screenshot={}", picture.display()));

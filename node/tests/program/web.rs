@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
+use crate::common::disk::as_with_room;
 use crate::common::{Nodes, err, out, until};
 use lease::{Access, Caching, ClientGuid, ConnectionId, FileId, FileKey, LeaseKey, LeaseRequest, Open, ServerId, Share, VolumeId};
 use rpc::client::{Notices, PendingOpen, Server, ServerOptions};
@@ -78,15 +79,13 @@ fn the_page_and_the_commands_show_what_is_held_and_who_waits() {
     nodes.form();
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let (server, _notices, _waiting) = runtime.block_on(fight(&nodes));
-    let page = until("a break on the page", || Some(ask(&pages[&2], "GET /").1).filter(|page| page.contains("RWH → R")));
-    for part in [
-        "Healthy: ",
-        "3 of 3 voters up",
-        "a &lt;b&gt; report.doc",
-        "srv900",
-        "000000000000000000000000000000c1",
-        "Content-Security-Policy",
-    ] {
+    let page = until("a break on the page of a healthy cluster", || {
+        let page = as_with_room(&ask(&pages[&2], "GET /").1);
+        (page.contains("RWH → R") && page.contains("Healthy: ")).then_some(page)
+    });
+    for part in
+        ["3 of 3 voters up", "a &lt;b&gt; report.doc", "srv900", "000000000000000000000000000000c1", "Content-Security-Policy"]
+    {
         assert!(page.to_lowercase().contains(&part.to_lowercase()), "{part}: {page}");
     }
     let found = ask(&pages[&3], "GET /?file=a+%3Cb%3E+report.doc").1;

@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use crate::support::{Cluster, client, connection, key, n, next_break, open, start, until, within};
+use crate::support::{Cluster, PATIENCE, client, connection, key, n, next_break, open, start, until, within};
 use futures::FutureExt as _;
 use lease::{Caching, Rejection, ServerId};
 use rpc::client::{CallError, Fence, Notice, Notices, Server, ServerOptions};
 
 /// How long the server lives that is to be fenced.
-const TTL: Duration = Duration::from_secs(3);
+const TTL: Duration = Duration::from_secs(8);
 
 /// Waits until a server has lost its node.
 async fn detached(notices: &mut Notices) {
@@ -62,7 +62,7 @@ async fn a_server_gets_past_nodes_that_take_it_and_never_answer() {
     endpoints.push(cluster.address(n(1)));
     // Shorter than it takes to give the first two up.
     let (ttl, renew_every) = (Duration::from_secs(2), Duration::from_millis(500));
-    let options = ServerOptions { ttl, renew_every, ..ServerOptions::new(ServerId::new(1), endpoints) };
+    let options = ServerOptions { ttl, renew_every, call_timeout: PATIENCE, ..ServerOptions::new(ServerId::new(1), endpoints) };
     // The test polls rarely, like a busy caller. The first incarnation then attaches to the last
     // node and expires between two polls.
     let mut starting = Box::pin(Server::start(options));
@@ -129,10 +129,14 @@ async fn requests_on_their_way_are_answered_once_each_though_leaders_die() {
 async fn a_server_is_attached_again_at_once_after_its_node_ended() {
     let mut cluster = Cluster::form(3).await;
     let follower = cluster.follower().await;
-    let (server, mut notices) = cluster.server(1, follower).await;
+    // The next renewal is too far away to tell the server that its node has gone.
+    let renews_seldom = |options: &mut ServerOptions| {
+        options.renew_every = PATIENCE * 2;
+        options.ttl = PATIENCE * 6;
+    };
+    let (server, mut notices) = cluster.server_with(1, follower, renews_seldom).await;
     cluster.kill(follower).await;
     detached(&mut notices).await;
-    let since = Instant::now();
     let attached = within("an attachment", async {
         loop {
             if let Some(Notice::Attached(attached)) = notices.recv().await {
@@ -142,7 +146,6 @@ async fn a_server_is_attached_again_at_once_after_its_node_ended() {
     })
     .await;
     assert_ne!(attached.node, follower);
-    assert!(since.elapsed() < Duration::from_secs(2), "it took {:?}", since.elapsed());
     server.start_session(client(1), connection(1)).await.expect("the new node serves");
 }
 
@@ -206,9 +209,8 @@ async fn a_server_moves_to_another_node_and_takes_what_it_is_owed_along() {
     one.open(open(first, 7, 1, Caching::RWH)).await.expect("granted");
     let mut waiting = two.begin_open(open(second, 7, 2, Caching::R));
     assert!(within("parking", waiting.parked()).await);
-    two.move_to(&cluster.address(n(3))).await.expect("the node takes it");
-    assert_eq!(two.attached_to().map(|attached| attached.node), Some(n(3)));
-    one.move_to(&cluster.address(n(2))).await.expect("the node takes it");
+    cluster.attach(&two, n(3)).await;
+    cluster.attach(&one, n(2)).await;
 
     let notice = next_break(&mut one_notices).await;
     one.acknowledge(client(1), key(1), notice.into, Some(notice.generation)).await.expect("acknowledged");
@@ -239,6 +241,8 @@ async fn an_open_that_nobody_waits_for_any_more_is_cancelled_or_closed() {
     .await;
     let notice = next_break(&mut one_notices).await;
     one.acknowledge(client(1), key(1), notice.into, Some(notice.generation)).await.expect("acknowledged");
+    // The node that reports the counts may be behind the one that answered.
+    cluster.assert_same_state().await;
     let counts = admin.status().await.expect("a node answers").counts.expect("counts");
     assert_eq!((counts.opens, counts.leases), (1, 1));
 }

@@ -136,6 +136,12 @@ impl Cluster {
         options.call_timeout = PATIENCE;
         change(&mut options);
         let (server, notices) = Server::start(options).await.expect("the server starts");
+        self.attach(&server, node).await;
+        (server, notices)
+    }
+
+    /// Moves a server to this node.
+    pub(crate) async fn attach(&self, server: &Server, node: NodeId) {
         // On a busy machine a node may be too slow for the server, which then takes the next.
         within("the attachment that the test needs", async {
             while server.attached_to().is_none_or(|attached| attached.node != node) {
@@ -143,7 +149,6 @@ impl Cluster {
             }
         })
         .await;
-        (server, notices)
     }
 }
 
@@ -156,13 +161,15 @@ pub(crate) async fn start(node: NodeId, configure: fn(&mut Config), change: fn(&
 pub(crate) async fn start_at(address: &str, node: NodeId, configure: fn(&mut Config), change: fn(&mut ServeOptions)) -> Node {
     let listener = TcpListener::bind(address).await.expect("a free port");
     let address = listener.local_addr().expect("a bound listener").to_string();
-    let transport = Arc::new(PeerTransport::new(PeerOptions::new(CLUSTER, node)));
     let mut config = Config::new(node, CLUSTER);
     // Many clusters share one machine here: elections that are due to that alone would only make noise.
     config.heartbeat = Duration::from_millis(100);
     config.election_timeout_min = Duration::from_millis(500);
     config.election_timeout_max = Duration::from_secs(1);
     configure(&mut config);
+    let mut peers = PeerOptions::new(CLUSTER, node);
+    peers.connect_timeout = config.election_timeout_min;
+    let transport = Arc::new(PeerTransport::new(peers));
     let coordinator = Coordinator::start(config, Store::in_memory(CLUSTER), transport).await.expect("a new node starts");
     let shutdown = CancellationToken::new();
     let mut options = ServeOptions::new(CLUSTER, node);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -14,6 +14,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rpc::proto::v1;
 use tenure::history::{Ask, Call, Recorder, What, violations};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -46,6 +47,8 @@ struct Done {
 struct Book {
     recorder: Recorder,
     epochs: Arc<Mutex<BTreeMap<(u64, u64), u32>>>,
+    /// The number of breaks that the clients have acknowledged.
+    acknowledged: watch::Sender<usize>,
 }
 
 impl Book {
@@ -77,6 +80,7 @@ async fn work(caller: Arc<Caller>, client: u64, session: u64, book: Book, stop: 
         let key = id16((client << 32) + file);
         let (sent, mut asked) = (book.recorder.now(), caller::open(session, file.into(), key, RWH));
         asked.lease.as_mut().and_then(|lease| lease.v2.as_mut()).context("a v2 lease")?.epoch = book.epoch(client, file, 0);
+        let breaks_before = *book.acknowledged.borrow();
         let answered = caller.open(via, asked).await?;
         let (open, bits) = answered.granted()?;
         let epoch = answered.epoch()?;
@@ -88,6 +92,12 @@ async fn work(caller: Arc<Caller>, client: u64, session: u64, book: Book, stop: 
         if stays {
             done.left_open += 1;
             continue;
+        }
+        // On a slow machine each close would beat the acknowledgement. So a client with write
+        // caching waits for one, until the test has seen enough breaks. There are more clients than
+        // files, so one client is always free to cause the break.
+        if bits & WRITE != 0 && breaks_before < BREAKS {
+            book.acknowledged.subscribe().wait_for(|breaks| *breaks > breaks_before).await?;
         }
         sleep(HOLD).await;
         let sent = book.recorder.now();
@@ -106,7 +116,7 @@ async fn work(caller: Arc<Caller>, client: u64, session: u64, book: Book, stop: 
 }
 
 /// Answers every break of one server at once; until told to stop.
-async fn obey(caller: Arc<Caller>, client: u64, book: Book, stop: Arc<AtomicBool>, acknowledged: Arc<AtomicUsize>) -> Result<()> {
+async fn obey(caller: Arc<Caller>, client: u64, book: Book, stop: Arc<AtomicBool>) -> Result<()> {
     let mut told = BTreeSet::new();
     while !stop.load(Ordering::Relaxed) {
         for (index, notice) in caller.breaks(Via::Any(usize::try_from(client % 3)?)).await? {
@@ -128,7 +138,7 @@ async fn obey(caller: Arc<Caller>, client: u64, book: Book, stop: Arc<AtomicBool
             let answered = book.recorder.now();
             match answer.result.context("no result")? {
                 v1::acknowledge_response::Result::Acknowledged(now) => {
-                    acknowledged.fetch_add(1, Ordering::Relaxed);
+                    book.acknowledged.send_modify(|breaks| *breaks += 1);
                     let call = Call { called: sent, answered, index: answer.index };
                     book.recorder.client(client, file, What::Acknowledged { generation, state: state(now.state)?, epoch, call });
                 }
@@ -160,17 +170,17 @@ async fn ask_again(callers: &[Arc<Caller>], done: &[(u64, Done)]) -> Result<()> 
 async fn a_client_that_repeats_is_granted_once_while_nodes_die() -> Result<()> {
     let mut cluster = Cluster::start(Options { break_timeout: BREAK_TIMEOUT, ..Options::default() }).await?;
     let (stop, quiet) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
-    let acknowledged = Arc::new(AtomicUsize::new(0));
-    let book = Book { recorder: Recorder::begin(), epochs: Arc::default() };
+    let book = Book { recorder: Recorder::begin(), epochs: Arc::default(), acknowledged: watch::Sender::new(0) };
     let (mut workers, mut holders, mut callers) = (JoinSet::new(), JoinSet::new(), Vec::new());
     for client in 1..=CLIENTS {
         let caller = Arc::new(Caller::start(&cluster.endpoints(), client).await?);
         let session = caller.session(id16(client), 1).await?;
         let (worker, holder) = (Arc::clone(&caller), Arc::clone(&caller));
-        let (stop, quiet, acknowledged) = (Arc::clone(&stop), Arc::clone(&quiet), Arc::clone(&acknowledged));
+        let stop = Arc::clone(&stop);
+        let quiet = Arc::clone(&quiet);
         let (own, other) = (book.clone(), book.clone());
         workers.spawn(async move { Ok::<_, anyhow::Error>((client, work(worker, client, session, own, stop).await?)) });
-        holders.spawn(async move { obey(holder, client, other, quiet, acknowledged).await });
+        holders.spawn(async move { obey(holder, client, other, quiet).await });
         callers.push(caller);
     }
     for _ in 0..ROUNDS {
@@ -184,13 +194,8 @@ async fn a_client_that_repeats_is_granted_once_while_nodes_die() -> Result<()> {
         }
     }
     // Were the files not fought for, the test would say nothing.
-    timeout(FIGHT_LIMIT, async {
-        while acknowledged.load(Ordering::Relaxed) < BREAKS {
-            sleep(HOLD).await;
-        }
-    })
-    .await
-    .context("too few breaks")?;
+    let mut acknowledged = book.acknowledged.subscribe();
+    timeout(FIGHT_LIMIT, acknowledged.wait_for(|breaks| *breaks >= BREAKS)).await.context("too few breaks")??;
     stop.store(true, Ordering::Relaxed);
     let mut done = Vec::new();
     while let Some(worker) = workers.join_next().await {
