@@ -47,7 +47,7 @@ def check_document(chart: Chart) -> list[str]:
     if tomllib.loads(document(example)) != AWKWARD:
         found.append(f"the document differs from the value:\n{document(example)}")
     # The chart sets no share_roots, because a new key would restart the nodes, and an older version would refuse it.
-    roots = re.findall(r"const SHARE_ROOTS[^=]*=\s*(\[.*?\])", (ROOT / "node/src/config/check.rs").read_text(), re.DOTALL)[0]
+    roots = re.findall(r"const SHARE_ROOTS[^=]*=\s*(\[.*?\])", (ROOT / "node/common/src/config/check.rs").read_text(), re.DOTALL)[0]
     if '"/shares"' not in roots:
         found.append(f"the claims are mounted in /shares, which is not among the default share_roots {roots}")
     return found

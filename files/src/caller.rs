@@ -18,6 +18,7 @@ use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::rules::{Origin, Protocol};
 use crate::service::Service;
+use crate::share::erased::{self, ErasedValue, ErasedWork};
 use crate::share::{Cost, Share};
 use crate::traffic::SessionTraffic;
 
@@ -277,6 +278,10 @@ impl Caller<'_> {
         cost: Cost,
         work: impl FnOnce() -> storage::Result<T> + Send + 'static,
     ) -> storage::Result<T> {
+        self.run_erased(share, cost, erased::erase(work)).await.map(erased::restore)
+    }
+
+    async fn run_erased(&mut self, share: &Share, cost: Cost, work: ErasedWork) -> storage::Result<ErasedValue> {
         let work = move || Ok(NoRoom::during(work));
         let (done, cause) = self.wait_for_storage(share.run_for(Some(self.session), cost, work)).await?;
         if let Some(cause) = cause {

@@ -24,6 +24,7 @@ use std::time::{Duration, Instant};
 
 use lease::{Durable, Folder, Grant, OplockLevel, Rejection, Seal};
 use storage::{Handle, Kind, SmbPath, Stat};
+use tenure_boxed::boxed;
 use tenure_sdk::Opened;
 use tokio_util::sync::CancellationToken;
 
@@ -70,6 +71,7 @@ pub struct Created {
 
 impl Share {
     /// Opens or creates a file, a folder or a named stream.
+    #[boxed]
     pub async fn open(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Created> {
         self.open_with(caller, wanted, None).await
     }
@@ -246,7 +248,7 @@ impl Share {
             && (wanted.is_of_nfs() || self.config().continuously_available)
             && let Err(error) = created.open.run(caller, Cost::Long, Handle::flush_new).await
         {
-            return Box::pin(created.open.release(caller)).await.and(Err(error.into()));
+            return created.open.release(caller).await.and(Err(error.into()));
         }
         Ok(created)
     }

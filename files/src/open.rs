@@ -28,6 +28,7 @@ use std::time::Duration;
 
 use lease::{CreateGuid, FileKey, LeaseKey, OpenId, Operation, Seal};
 use storage::{Handle, Kind, Listing, SmbPath};
+use tenure_boxed::boxed;
 use tokio::sync::{Mutex, OnceCell};
 use tokio_util::sync::CancellationToken;
 
@@ -206,6 +207,7 @@ impl Open {
     }
 
     /// The times of the snapshots that may have its file, in seconds since 1970 and newest first.
+    #[boxed]
     pub async fn snapshot_times(&self, caller: &mut Caller<'_>) -> Result<Vec<i64>> {
         caller.enter(&self.share)?;
         let (volume, path, resolve) = (self.share.live().volume.clone(), self.live_path(), caller.service.shares.resolver());
@@ -213,6 +215,7 @@ impl Open {
     }
 
     /// The room that the user has in its folder, and the attributes of the share's top folder.
+    #[boxed]
     pub async fn space(&self, caller: &mut Caller<'_>) -> Result<(storage::Space, storage::Stat)> {
         self.share.space_at(caller, self.special.is_none().then_some(&self.handle)).await
     }
@@ -252,6 +255,7 @@ impl Open {
     }
 
     /// Has the table keep the open for this long without a connection, whatever it caches.
+    #[boxed]
     pub async fn make_resilient(&self, caller: &mut Caller<'_>, timeout: Duration) -> Result<()> {
         if self.is_version() || self.special.is_some() {
             return Err(FileError::Unsupported.into());
@@ -293,6 +297,7 @@ impl Open {
     }
 
     /// Sets the position (MS-FSA 2.1.5.15.9).
+    #[boxed]
     pub async fn set_position(&self, caller: &mut Caller<'_>, position: u64) -> Result<()> {
         i64::try_from(position).map_err(|_| FileError::InvalidParameter)?;
         self.note_position(position);

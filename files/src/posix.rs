@@ -26,6 +26,7 @@ use lease::{FileId, FileKey, OpenId};
 #[doc(hidden)]
 pub use storage::Window;
 use storage::{Handle, Object};
+use tenure_boxed::boxed;
 
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
 #[doc(hidden)]
@@ -66,6 +67,7 @@ pub struct Inode {
 
 impl Share {
     /// The folder that clients see as the root.
+    #[boxed]
     pub async fn top_inode(self: &Arc<Self>, caller: &mut Caller<'_>) -> Result<Inode> {
         self.find_inode(caller, |share| {
             share.volume.record_path(&share.top())?;
@@ -75,6 +77,7 @@ impl Share {
     }
 
     /// The file with this id. Fails with [`FileError::NotFound`] if it is gone, or lies outside the share.
+    #[boxed]
     pub async fn inode(self: &Arc<Self>, caller: &mut Caller<'_>, id: FileId) -> Result<Inode> {
         if !caller.client().is_some_and(|client| client.searches.has_missed((self.volume.id(), id))) {
             match self.find_inode(caller, move |share| share.volume.open_recorded(id)).await {
@@ -234,12 +237,14 @@ impl Inode {
     }
 
     /// The room that the caller has in this folder, or beside this file.
+    #[boxed]
     pub async fn space(&self, caller: &mut Caller<'_>) -> Result<storage::Space> {
         Ok(self.share.space_at(caller, self.handle().ok()).await?.0)
     }
 
     /// The inodes of its file system that users may still take, that are free, and all.
     #[doc(hidden)]
+    #[boxed]
     pub async fn inode_counts(&self, caller: &mut Caller<'_>) -> Result<[u64; 3]> {
         caller.enter_as_machine(&self.share)?;
         let volume = self.share.volume.clone();
@@ -247,6 +252,7 @@ impl Inode {
     }
 
     /// All that the caller may do with it. EXECUTE on a folder allows lookups.
+    #[boxed]
     pub async fn rights(&self, caller: &mut Caller<'_>) -> Result<AccessMask> {
         if !self.share.config().lists_admit(&caller.token) {
             return Ok(AccessMask::empty());
@@ -319,11 +325,13 @@ impl Inode {
     }
 
     /// Records its place before a client gets its id, so that every node can find it.
+    #[boxed]
     pub async fn record(self, caller: &mut Caller<'_>) -> Result<Inode> {
         self.run(caller, Cost::Short, |inode, _| Ok(inode.clone().recorded()?)).await
     }
 
     /// The entry of this folder with exactly this name.
+    #[boxed]
     pub async fn lookup(&self, caller: &mut Caller<'_>, name: Name) -> Result<Inode> {
         let look_up = move |folder: &Inode, token: &Token| match folder.child(token, &name)?.recorded() {
             // Another client has replaced the entry just now, and the storage has forgotten it.
@@ -334,12 +342,14 @@ impl Inode {
     }
 
     /// The folder above this one. None for the top of the share.
+    #[boxed]
     pub async fn parent(&self, caller: &mut Caller<'_>) -> Result<Option<Inode>> {
         self.parent_in(caller, &self.share).await
     }
 
     /// The folder above this one in a view of the share, which may reach above the user's home.
     #[doc(hidden)]
+    #[boxed]
     pub async fn parent_in(&self, caller: &mut Caller<'_>, view: &Arc<Share>) -> Result<Option<Inode>> {
         self.require(caller, AccessMask::EXECUTE).await?;
         if let Some(place) = &self.version {
@@ -350,11 +360,13 @@ impl Inode {
     }
 
     /// Fails unless the caller has one of these rights.
+    #[boxed]
     pub async fn require(&self, caller: &mut Caller<'_>, any: AccessMask) -> Result<()> {
         if self.rights(caller).await?.intersects(any) { Ok(()) } else { Err(FileError::AccessDenied.into()) }
     }
 
     /// An open that the table does not know, for one operation. The caller has to have one of these rights.
+    #[boxed]
     pub async fn without_open(&self, caller: &mut Caller<'_>, any: AccessMask) -> Result<Open> {
         self.require(caller, any).await?;
         self.foreign(caller, any)

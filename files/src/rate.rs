@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use lease::{Rejection, SessionId};
 use parking_lot::Mutex;
+use tenure_boxed::boxed;
 use tokio::time::{Instant, sleep};
 
 use self::turns::FairQueue;
@@ -150,6 +151,7 @@ impl Open {
         .await
     }
 
+    #[boxed]
     async fn await_turn(&self, caller: &mut Caller<'_>, bytes: u64, is_write: bool) -> Result<()> {
         let (limiter, cancel, mut slow_at) =
             (self.share.limiter(), caller.waiter.cancellation(), Some(Instant::now() + Share::SLOW_AFTER));

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use lease::{ClientGuid, SessionId};
 use storage::{Case, SmbPath, fold};
+use tenure_boxed::boxed;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128};
 
 use crate::caller::Caller;
@@ -109,6 +110,7 @@ impl Caller<'_> {
 impl Share {
     /// True if an earlier try of the caller's request has made this change. It is true only once.
     #[doc(hidden)]
+    #[boxed]
     pub async fn has_made(self: &Arc<Self>, caller: &mut Caller<'_>, change: RepeatedChange) -> Result<bool> {
         let (event, path) = match &change {
             RepeatedChange::Removal(old) | RepeatedChange::Rename(old, _) => (NameEvent::Removed, old),

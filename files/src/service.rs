@@ -21,6 +21,7 @@ use std::time::{Duration, Instant};
 
 use lease::{AddressOffer, Command, Custodian, Incarnation, IntentCounts, MACS_SINCE, ServerId};
 use rpc::NearTable;
+use tenure_boxed::boxed;
 use tenure_sdk::{Attached, ClientError, Fence, Server, ServerOptions};
 use tokio::sync::{Semaphore, watch};
 use tokio_util::task::TaskTracker;
@@ -76,6 +77,7 @@ impl Service {
     /// Registers a new incarnation. The caller has to receive its notices until they end.
     ///
     /// `contended_pause` is how long the service does not borrow a folder that other nodes keep asking for; see [`CONTENDED_PAUSE`].
+    #[boxed]
     pub async fn start(
         shares: Arc<Shares>,
         near: Option<NearTable>,
@@ -138,6 +140,7 @@ impl Service {
     }
 
     /// True once every node answers Apple's extensions. A Mac gives up a mount if the node that it reconnects to does not.
+    #[boxed]
     pub async fn serves_macs(&self) -> bool {
         let Some(near) = &self.near else { return true };
         // This node's copy of the table may lag behind that of the Mac's last node.
@@ -160,6 +163,7 @@ impl Service {
     }
 
     /// Tells the table which addresses of the pool this node can take. Returns the log index of the entry.
+    #[boxed]
     pub async fn offer_addresses(&self, offer: AddressOffer) -> Result<u64> {
         Ok(self.table.call(&Command::OfferAddresses(offer)).await?.0)
     }

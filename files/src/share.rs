@@ -1,5 +1,6 @@
 //! A share that is served: its settings, its files, and the one way in which work reaches them.
 
+pub(crate) mod erased;
 mod folders;
 mod homes;
 mod space;
@@ -164,7 +165,7 @@ impl Share {
         cost: Cost,
         work: impl FnOnce() -> storage::Result<T> + Send + 'static,
     ) -> storage::Result<T> {
-        self.run_for(None, cost, work).await
+        self.run_for(None, cost, erased::erase(work)).await.map(erased::restore)
     }
 
     /// Runs a session's work on the file system. The share's threads serve the sessions in turns.

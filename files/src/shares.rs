@@ -37,6 +37,7 @@ use parking_lot::Mutex;
 use rpc::proto::v1 as pb;
 use rpc::{NearShares, NearTable};
 use storage::Threads;
+use tenure_boxed::boxed;
 use tenure_sdk::Admin;
 use tokio::sync::{Notify, watch};
 
@@ -280,11 +281,13 @@ impl Slot {
     }
 
     /// Waits until the node serves the share or knows why it cannot. The error says why it does not serve it.
+    #[boxed]
     pub async fn decided(&self) -> Result<(), String> {
         self.served().await.map(drop).ok_or_else(|| self.state.borrow().problems.join("; "))
     }
 
     /// True if this user may see the share in a list. That may wait for its file system.
+    #[boxed]
     pub async fn is_shown_to(&self, token: &Arc<Token>) -> bool {
         let config = self.config();
         if !config.admits(token) || !config.hide_if_denied {
@@ -295,6 +298,7 @@ impl Slot {
     }
 
     /// The share, if it is served. It waits for a moment if the node has not decided yet.
+    #[boxed]
     pub async fn served(&self) -> Option<Arc<Share>> {
         let mut state = self.state.subscribe();
         tokio::time::timeout(COMPARISON_WAIT_MAX, state.wait_for(|state| !state.undecided)).await.ok()?.ok()?.served.clone()

@@ -319,7 +319,7 @@ impl Compound {
         let request = handles.and_then(|handles| repeats::request_of(client.id, &self.credential, operation, handles));
         let Some(request) = request.filter(|_| self.life.service.has_delegations()) else { return Ok(None) };
         if client.repeats.lock().may_be_repeated(request, &client.machine)? {
-            self.repeated = Box::pin(self.life.service.change_for(request)).await?.map(|_| request);
+            self.repeated = self.life.service.change_for(request).await?.map(|_| request);
         }
         Ok(Some(request))
     }

@@ -1,22 +1,13 @@
-//! The binary `tenure`: a node (`serve`), the operator's commands (`commands`), and clusters on one machine (`lab`).
+//! The binary `tenure`: a node, the operator's commands, and clusters on one machine.
 
-mod catalog_files;
 mod cli;
-mod commands;
-mod config;
-mod credentials;
-mod exit;
-mod lab;
-mod output;
-mod serve;
-mod status;
-mod telemetry;
 
 use std::process::ExitCode;
 
 use cli::{Verb, run};
-use exit::Failure;
-use telemetry::stderr;
+use tenure_common::exit::Failure;
+use tenure_common::output;
+use tenure_daemon::telemetry::stderr;
 
 /// A table of a million leases is millions of small pieces of memory.
 #[global_allocator]
@@ -34,14 +25,14 @@ fn main() -> ExitCode {
 
 /// Runs a node or one of its child processes. They go on, and they end, even if nobody reads their standard error.
 fn run_unattended(verb: Verb) -> Result<(), Failure> {
-    if let Err(error) = serve::obey_quotas() {
+    if let Err(error) = tenure_daemon::obey_quotas() {
         eprintln!("tenure: cannot give up CAP_SYS_RESOURCE, so disk quotas will not bind clients: {error}");
     }
     if let Err(error) = stderr::start() {
         eprintln!("tenure: cannot start threads: {error}");
         return Err(Failure::Refused(error.to_string()));
     }
-    serve::end_on_panic();
+    tenure_daemon::end_on_panic();
     let ended = run(verb).inspect_err(|failure| stderr::last_line(&format!("tenure: {failure}")));
     stderr::flush();
     ended

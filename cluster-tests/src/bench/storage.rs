@@ -24,7 +24,7 @@ struct Written {
     bar: Option<Bar>,
 }
 
-/// Needs root, and what `.ci/long storage` installs. `PYTHON` can name another Python than that of `target/python`.
+/// Needs root, and what `.ci/long speed` installs. `PYTHON` can name another Python than that of `target/python`.
 pub async fn measure(plan: &Plan) -> Result<Vec<Figure>> {
     Ok([run(plan, "0").await?, run(plan, "0.5").await?].concat())
 }
@@ -37,11 +37,10 @@ async fn run(plan: &Plan, delay: &str) -> Result<Vec<Figure>> {
     command.arg(tests.join("system")).args(["benchmarks/storage", "--storage", "local,gluster,ceph", "--delay", delay]);
     command.args(["--rounds", &plan.rounds.to_string(), "--figures"]).arg(written.path());
     command.env("TENURE_BINARY", cluster::tenure()?).stdout(Stdio::from(std::io::stderr())).kill_on_drop(true);
-    let ended =
-        command.status().await.with_context(|| format!("cannot run {}; `.ci/long storage` installs it", python.display()))?;
+    let ended = command.status().await.with_context(|| format!("cannot run {}; `.ci/long speed` installs it", python.display()))?;
     ensure!(
         ended.success(),
-        "a part of the benchmark has failed, as shown above; it needs root, and what `.ci/long storage` installs"
+        "a part of the benchmark has failed, as shown above; it needs root, and what `.ci/long speed` installs"
     );
     let figure = |Written { name, tenure, peer, unit, bar }| {
         let unit = UNITS.into_iter().find(|known| *known == unit).with_context(|| format!("{name} has the unit {unit}"))?;

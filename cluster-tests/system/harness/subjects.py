@@ -8,7 +8,7 @@ import difflib
 from pathlib import Path
 
 from harness import mounts
-from harness.options import UsageError
+from harness.options import OPTIONS, UsageError
 
 TOP = Path(__file__).resolve().parents[1]
 
@@ -44,6 +44,9 @@ def select(names: list[str]) -> list[str]:
     """
     known = tests_by_subject()
     known |= {test: [test] for tests in known.values() for test in tests}
+    if not OPTIONS.old:
+        # This test needs an older build, which `.ci/compatibility` makes. Its subject runs without it.
+        known["operations"].remove("operations/upgrade")
     chosen = []
     for name in names:
         path, colon, storage = name.lower().partition(":")

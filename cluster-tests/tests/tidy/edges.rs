@@ -8,24 +8,30 @@ use serde_json::Value;
 use super::tree::root;
 
 /// The members of the workspace that each member may use outside its tests.
-const ALLOWED: [(&str, &[&str]); 18] = [
+const ALLOWED: [(&str, &[&str]); 23] = [
     ("fuzz-input", &[]),
     ("lease", &[]),
     ("raft", &["lease"]),
     ("tenure-sdk", &["lease"]),
     ("rpc", &["lease", "raft", "tenure-sdk"]),
     ("tenure-client", &["lease", "tenure-sdk"]),
+    ("tenure-boxed", &[]),
     ("smb-terms", &[]),
     ("smb-wire", &["lease", "smb-terms"]),
     ("smb-files", &["lease"]),
     ("smb-logon", &["lease", "rpc", "smb-terms"]),
-    ("smb-service", &["lease", "rpc", "tenure-sdk", "smb-terms", "smb-files", "smb-logon"]),
+    ("smb-service", &["lease", "rpc", "tenure-sdk", "tenure-boxed", "smb-terms", "smb-files", "smb-logon"]),
     ("smb-pool", &["lease", "rpc", "tenure-sdk", "smb-service"]),
     ("nfs", &["lease", "rpc", "smb-logon", "smb-service", "smb-pool"]),
     ("smb", &["lease", "rpc", "tenure-sdk", "smb-wire", "smb-files", "smb-logon", "smb-service", "smb-pool"]),
     ("tenure-catalog", &["lease", "raft", "rpc", "smb"]),
     ("tenure-domain", &["rpc", "smb-logon", "smb-terms"]),
-    ("tenure", &["lease", "raft", "rpc", "tenure-sdk", "smb", "nfs", "tenure-catalog", "tenure-domain"]),
+    ("tenure-common", &["lease", "raft", "rpc", "tenure-sdk", "smb", "tenure-catalog"]),
+    // These three do not import each other, so a change in one compiles neither of the others.
+    ("tenure-daemon", &["lease", "raft", "rpc", "tenure-sdk", "smb", "nfs", "tenure-catalog", "tenure-domain", "tenure-common"]),
+    ("tenure-commands", &["lease", "raft", "rpc", "tenure-sdk", "smb", "tenure-catalog", "tenure-domain", "tenure-common"]),
+    ("tenure-lab", &["lease", "raft", "rpc", "tenure-sdk", "smb", "nfs", "tenure-catalog", "tenure-common"]),
+    ("tenure", &["tenure-common", "tenure-daemon", "tenure-commands", "tenure-lab"]),
     ("cluster-tests", &["lease", "raft", "rpc", "smb", "tenure"]),
 ];
 

@@ -1,4 +1,4 @@
-//! The direction of imports within the SMB server, its file service and the program.
+//! The direction of imports within the SMB server and its file service.
 
 use super::tree::{Source, none, sources};
 
@@ -26,12 +26,8 @@ const SMB: [&str; 20] = [
     "fuzz",
 ];
 
-/// The modules of the program `tenure`, in the same way. So the daemon imports no command, and neither imports the lab.
-const NODE: [&str; 12] =
-    ["exit", "output", "config", "credentials", "catalog_files", "status", "telemetry", "serve", "commands", "lab", "cli", "main"];
-
 /// In a folder, only these files may name a text, for a reason.
-const CONFINED: [(&str, &str, &[&str], &str); 13] = [
+const CONFINED: [(&str, &str, &[&str], &str); 9] = [
     ("smb/src/", "storage::", &["lib.rs"], "a handler reaches files through the file service"),
     ("smb/src/", "client::Server;", &[], "only the file service asks the lease table"),
     ("smb/src/", "CallError", &[], "only the file service asks the lease table"),
@@ -41,10 +37,6 @@ const CONFINED: [(&str, &str, &[&str], &str); 13] = [
     ("smb/", "PoisonError", &[], "locks are those of parking_lot"),
     ("files/", "PoisonError", &[], "locks are those of parking_lot"),
     ("nfs/", "PoisonError", &[], "locks are those of parking_lot"),
-    ("node/src/serve", "tenure::history", &[], "that module of the library belongs to the lab"),
-    ("node/src/serve", "tenure::local", &[], "that module of the library belongs to the lab"),
-    ("node/src/commands", "tenure::history", &[], "that module of the library belongs to the lab"),
-    ("node/src/commands", "tenure::local", &[], "that module of the library belongs to the lab"),
 ];
 
 /// The lines of a file without its comments.
@@ -88,11 +80,6 @@ fn a_module_of_smb_imports_only_those_below_it() {
 }
 
 #[test]
-fn the_daemon_imports_no_command_and_neither_imports_the_lab() {
-    keeps_order("node/src/", &NODE);
-}
-
-#[test]
 fn each_layer_keeps_to_its_job() {
     let (sources, mut found) = (sources(), Vec::new());
     for (folder, text, allowed, why) in CONFINED {
@@ -131,4 +118,25 @@ fn the_storage_makes_its_system_calls_in_one_module() {
         }
     }
     none("system calls that `sys` does not count", &found);
+}
+
+/// Without `#[boxed]`, each protocol compiles the method again, with everything that it awaits.
+#[test]
+fn the_file_service_compiles_its_async_methods_itself() {
+    let mut methods = 0;
+    let mut found = Vec::new();
+    for source in sources().iter().filter(|source| source.path.starts_with("files/src/")) {
+        for (at, _) in source.text.match_indices("pub async fn ") {
+            let (before, method) = source.text.split_at(at);
+            let signature = method.split('{').next().unwrap_or_default();
+            let name = signature.split('(').next().unwrap_or_default();
+            let is_generic = name.contains('<') || signature.contains("impl ");
+            methods += 1;
+            if !is_generic && !before.trim_end().ends_with("#[boxed]") {
+                found.push(format!("{}: {name}", source.path));
+            }
+        }
+    }
+    assert!(methods > 100, "the test has found only {methods} methods");
+    none("methods that need `#[boxed]` as their last attribute", &found);
 }

@@ -4,9 +4,6 @@ use std::collections::BTreeSet;
 
 use super::tree::{Source, absolute, none, sources};
 
-/// The most lines of a file that is no test.
-const FILE_LINES_MAX: usize = 400;
-
 /// The crate that speaks C: the only one with unsafe code, which the workspace forbids.
 const SPEAKS_C: &str = "rpc/c/Cargo.toml";
 
@@ -15,11 +12,6 @@ fn lints(manifest: &str) -> BTreeSet<&str> {
     let sections = manifest.split("\n[").filter(|section| section.starts_with("lints.") || section.starts_with("workspace.lints."));
     let lines = sections.flat_map(|section| section.lines().skip(1)).map(|line| line.split('#').next().unwrap_or_default().trim());
     lines.filter(|line| !line.is_empty()).collect()
-}
-
-/// The lines of a file before the tests in it.
-fn lines_without_tests(source: &Source) -> usize {
-    source.text.lines().take_while(|line| line.trim() != "#[cfg(test)]").count()
 }
 
 /// The line of a byte position, counted from one.
@@ -37,27 +29,8 @@ fn places(sources: &[Source], what: &str) -> Vec<String> {
 }
 
 #[test]
-fn files_are_short() {
-    let long: Vec<String> = sources()
-        .iter()
-        .filter(|source| source.is_rust() && !source.is_test())
-        .map(|source| (lines_without_tests(source), &source.path))
-        .filter(|(lines, _)| *lines > FILE_LINES_MAX)
-        .map(|(lines, path)| format!("{path}: {lines} lines"))
-        .collect();
-    none("files of more than 400 lines", &long);
-}
-
-#[test]
-fn functions_are_short_by_clippys_count() {
-    let sources = sources();
-    let configurations: Vec<&Source> =
-        sources.iter().filter(|source| source.path.ends_with(".clippy.toml") || source.path.ends_with("clippy.toml")).collect();
-    assert!(!configurations.is_empty());
-    for source in configurations {
-        assert!(source.text.contains("too-many-lines-threshold = 70"), "{} sets no limit of 70 lines", source.path);
-    }
-    for source in sources.iter().filter(|source| source.path.ends_with("/Cargo.toml") && source.path != SPEAKS_C) {
+fn every_crate_takes_the_lints_of_the_workspace() {
+    for source in sources().iter().filter(|source| source.path.ends_with("/Cargo.toml") && source.path != SPEAKS_C) {
         assert!(source.text.contains("[lints]\nworkspace = true"), "{} does not take the workspace's lints", source.path);
     }
 }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
+use tenure_boxed::boxed;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{Budget, Charge, Charged, Client, Kept};
@@ -45,11 +46,13 @@ impl MemoryAccount {
     }
 
     /// Waits until the server may read a request of so many bytes.
+    #[boxed]
     pub async fn for_request(&self, bytes: usize) -> Memory {
         self.take(Budget::Requests, Budget::SmallRequests, &self.for_requests, bytes).await
     }
 
     /// Waits until the server may make a response of so many bytes. A request calls it once.
+    #[boxed]
     pub async fn for_response(&self, bytes: usize) -> Memory {
         self.take(Budget::Responses, Budget::SmallResponses, &self.for_responses, bytes).await
     }

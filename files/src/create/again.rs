@@ -5,6 +5,7 @@ use std::sync::Arc;
 use lease::{CreateGuid, Durable, FileKey, Grant, LeaseRequest, OpenId, OpenedAs, OplockLevel, Reconnect, Rejection, Seal};
 use storage::Error::{AccessDenied, Busy, Exhausted, InvalidName, Io, NotDirectory, NotFound, PathNotFound, Unavailable};
 use storage::{Handle, SmbPath, fold};
+use tenure_boxed::boxed;
 use tenure_sdk::{CallError, Reconnected};
 
 use super::Created;
@@ -44,6 +45,7 @@ pub(super) struct Regranted {
 
 impl Share {
     /// Has the table give a durable open back, and opens its file again.
+    #[boxed]
     pub async fn reconnect(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Reconnecting) -> Result<Created> {
         self.reconnect_with(caller, wanted, None).await
     }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use lease::{EarlyCommand, OpenId, Rejection, Seal};
 use storage::Error::{AccessDenied, InvalidName, IsDirectory, NotDirectory, NotFound, PathNotFound};
+use tenure_boxed::boxed;
 use tenure_sdk::CallError;
 
 use super::{Created, Reconnecting, Wanted, ask, find};
@@ -24,6 +25,7 @@ impl Share {
     /// Reconnects an open whose handle has a seal. If the table does not know that open, the node
     /// makes it again from `repeated`, which has to open an existing file.
     #[doc(hidden)]
+    #[boxed]
     pub async fn reconnect_sealed(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,

@@ -9,6 +9,7 @@ use std::time::Duration;
 use lease::Operation;
 use storage::Error::Exists;
 use storage::{Extra, Handle, Kind, Stat, Times, UnixChange};
+use tenure_boxed::boxed;
 
 use super::wanted::OF_LINUX;
 use super::{Created, Wanted, rights};
@@ -43,6 +44,7 @@ impl Share {
     /// # Errors
     /// [`Exists`] if the entry is not that request's.
     #[doc(hidden)]
+    #[boxed]
     pub async fn open_as_repeat(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Created> {
         let mark = caller.waiter.linux_client().filter(|_| wanted.gets_mark()).ok_or(Exists)?.mark(&caller.token);
         let asked = Wanted { path: self.spelled(caller, wanted.path.clone()).await?, ..wanted.clone() };
@@ -88,6 +90,7 @@ impl Share {
     /// Opens the special file that an earlier try of this request has made. A special file can have
     /// no mark, so the other nodes are asked.
     #[doc(hidden)]
+    #[boxed]
     pub async fn open_special_as_repeat(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
@@ -125,6 +128,7 @@ impl Share {
     /// Voids the client's mark on an entry whose second creation the node has refused. That
     /// client polls for a lock file, and must not get it after a failover either.
     #[doc(hidden)]
+    #[boxed]
     pub async fn void_mark(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<()> {
         let Some(linux) = caller.waiter.linux_client().filter(|_| wanted.gets_mark()) else { return Ok(()) };
         let (volume, case, path) = (self.volume.clone(), wanted.case(), self.spelled(caller, wanted.path).await?);

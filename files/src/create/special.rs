@@ -6,6 +6,7 @@ use std::sync::Arc;
 use lease::OplockLevel;
 use storage::Error::{AccessDenied, Exists, InvalidName, NotDirectory, NotFound, PathNotFound};
 use storage::{Special, SpecialKind};
+use tenure_boxed::boxed;
 
 use super::{Created, Wanted};
 use crate::budget::Kept;
@@ -51,6 +52,7 @@ impl Share {
     /// Answers an open that has failed, if a special file on its path is the reason. A previous
     /// `version` is named by its second since 1970.
     #[doc(hidden)]
+    #[boxed]
     pub async fn open_special(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
@@ -94,6 +96,7 @@ impl Share {
     /// Makes a special file in one step, for a client that has sent its reparse data together with
     /// the CREATE.
     #[doc(hidden)]
+    #[boxed]
     pub async fn make_special(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted, file: SpecialFile) -> Result<Created> {
         caller.enter(self)?;
         caller.audit(self, "create", || wanted.path.clone(), None);

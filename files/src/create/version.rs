@@ -6,6 +6,7 @@ use identity::Token;
 use lease::OplockLevel;
 use storage::Error::{Exists, NotFound, WriteProtected};
 use storage::{Handle, Resolve, Stat};
+use tenure_boxed::boxed;
 
 use super::rights::{self, Rights};
 use super::{Created, Wanted};
@@ -21,6 +22,7 @@ const READING: AccessMask = AccessMask::FILE_GENERIC_READ.union(AccessMask::FILE
 
 impl Share {
     /// Opens a file as it was in the snapshot of this second since 1970.
+    #[boxed]
     pub async fn open_version(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted, seconds: i64) -> Result<Created> {
         let path = wanted.path.clone();
         self.find_version(caller, wanted, seconds).await.inspect_err(|_| caller.audit(self, Audited::OPEN, || path, None))

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use storage::{Name, SmbPath};
+use tenure_boxed::boxed;
 use tokio::sync::{Mutex as Turn, Notify};
 
 use super::event::{Event, begins_with};
@@ -110,6 +111,7 @@ impl Watch {
     }
 
     /// Waits until there is something to tell and earlier requests are answered, and takes it. Cancel safe.
+    #[boxed]
     pub async fn next(&self) -> Notification {
         let _turn = self.turn.lock().await;
         loop {

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use storage::Handle;
+use tenure_boxed::boxed;
 
 use super::{Open, WriteAt};
 use crate::caller::Caller;
@@ -69,6 +70,7 @@ impl Open {
     }
 
     /// Reads Finder info. A Mac's server reads it from the start, for any offset up to its end.
+    #[boxed]
     pub(super) async fn read_info(&self, caller: &mut Caller<'_>, offset: u64, length: usize) -> Result<Vec<u8>> {
         let (stored, _) = self.read_data(caller, 0, INFO_BYTES + 1, Vec::new).await?;
         let is_absent = AppleStream::Info.is_absent(caller.waiter.is_mac(), stored.len() as u64);

@@ -2,6 +2,7 @@
 
 use lease::Operation;
 use storage::{Attributes, Handle, Kind, Times};
+use tenure_boxed::boxed;
 
 use super::Open;
 use crate::caller::Caller;
@@ -21,6 +22,7 @@ impl Open {
 
     /// Says whether requests through this open leave the access time and the change time alone. None changes nothing.
     #[doc(hidden)]
+    #[boxed]
     pub async fn keep_times(&self, caller: &mut Caller<'_>, accessed: Option<bool>, changed: Option<bool>) -> Result<()> {
         self.require(AccessMask::WRITE_ATTRIBUTES)?;
         if accessed.is_none() && changed.is_none() || self.special.is_some() {
@@ -34,6 +36,7 @@ impl Open {
     }
 
     /// Sets the attributes and the times that are given. `keep_written` says whether later writes through this open leave the last write time alone.
+    #[boxed]
     pub async fn set_attributes(
         &self,
         caller: &mut Caller<'_>,
@@ -74,6 +77,7 @@ impl Open {
     }
 
     /// Sets extended attributes beside those that the file has. One without a value is removed.
+    #[boxed]
     pub async fn set_extended(&self, caller: &mut Caller<'_>, attributes: Vec<FullEa>) -> Result<()> {
         self.require(AccessMask::WRITE_EA)?;
         self.modify(caller, CompletionFilter::EA, |handle| extended::set(handle, attributes).and_then(|()| handle.set_archive()))
@@ -81,6 +85,7 @@ impl Open {
     }
 
     /// Says whether the file may have holes.
+    #[boxed]
     pub async fn set_sparse(&self, caller: &mut Caller<'_>, sparse: bool) -> Result<()> {
         self.require_kind(Kind::File)?;
         self.require_any(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA | AccessMask::WRITE_ATTRIBUTES)?;

@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use lease::{FileKey, OpenId, Operation};
 use storage::{ChangedFolders, Handle};
+use tenure_boxed::boxed;
 
 use super::Open;
 use crate::caller::Caller;
@@ -19,6 +20,7 @@ impl Open {
     /// Closes the open at its client's request. After a write or a deletion, the last reference closes the descriptor before the answer.
     ///
     /// The open ends even if the file system reports that a write has failed. The client then gets that error.
+    #[boxed]
     pub async fn close(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
         if self.special.is_some() {
             return self.release(caller).await;
@@ -37,6 +39,7 @@ impl Open {
     }
 
     /// The same without waiting for other clients, for an open that its client has left behind or never got.
+    #[boxed]
     pub async fn release(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
         if self.special.is_some() {
             self.closed.cancel();

@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use lease::{ByteRange, Operation};
 use storage::{Handle, Kind};
+use tenure_boxed::boxed;
 
 use super::Open;
 use super::write::{FILE_BYTES_MAX, check_room};
@@ -49,6 +50,7 @@ impl Open {
     }
 
     /// Copies extents of another open into this one, in order.
+    #[boxed]
     pub async fn copy_from(&self, caller: &mut Caller<'_>, source: &Open, extents: &[Extent]) -> Copied {
         let mut copied = Copied { extents: 0, error: self.check_copy_from(source).err() };
         for run in extents.chunk_by(follows) {
@@ -62,6 +64,7 @@ impl Open {
     }
 
     /// Copies a whole file into this one, with its streams and times, as a Mac asks for. Returns the bytes of its data.
+    #[boxed]
     pub async fn copy_whole(&self, caller: &mut Caller<'_>, source: &Open) -> Result<u64> {
         if self.is_stream() || source.is_stream() {
             return self.copy_data(caller, source).await;
@@ -128,8 +131,8 @@ impl Open {
         self.follow_rename(caller).await;
         let wanted = Wanted::new(self.path().with_stream(name), access, how);
         let created = match &self.share.view.version {
-            Some(version) => Box::pin(version.live.open_version(caller, wanted, version.seconds)).await,
-            None => Box::pin(self.share.open(caller, wanted)).await,
+            Some(version) => version.live.open_version(caller, wanted, version.seconds).await,
+            None => self.share.open(caller, wanted).await,
         };
         let open = created?.open;
         if open.key.file == self.key.file { Ok(open) } else { open.release(caller).await.and(Err(FileError::NotFound.into())) }

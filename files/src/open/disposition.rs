@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use lease::Operation;
 use storage::{Attributes, Kind};
+use tenure_boxed::boxed;
 
 use super::Open;
 use crate::caller::Caller;
@@ -20,6 +21,7 @@ impl Open {
     }
 
     /// Sets whether the file is deleted at its last close. A read-only file is refused, unless `even_read_only` and the open may set attributes.
+    #[boxed]
     pub async fn set_disposition(&self, caller: &mut Caller<'_>, delete: bool, even_read_only: bool) -> Result<()> {
         caller.audit_open(self, if delete { "delete" } else { "undelete" }, None);
         if let Some((_, deletes)) = self.link.lock().as_mut() {

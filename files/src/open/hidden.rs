@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use identity::Token;
 use storage::{Handle, Kind, Listing, Name, Pattern, SmbPath};
+use tenure_boxed::boxed;
 
 use super::Open;
 use crate::caller::Caller;
@@ -66,6 +67,7 @@ pub(crate) fn clear_vetoed(share: &Share, token: &Token, folder: &Handle, really
 
 impl Open {
     /// The changes of this folder that the client may hear of. None if there are none.
+    #[boxed]
     pub async fn shown(&self, caller: &mut Caller<'_>, told: Notification) -> Result<Option<Notification>> {
         caller.enter(&self.share)?;
         let (config, share, token) = (self.share.config(), Arc::clone(&self.share), Arc::clone(&caller.token));

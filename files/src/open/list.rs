@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use identity::Token;
 use storage::{Entry, Handle, Kind, Listing, Name, Object, Pattern, short_name};
+use tenure_boxed::boxed;
 
 use super::Open;
 use crate::budget::{Charged, Kept, ListingTurn};
@@ -108,6 +109,7 @@ impl Open {
     }
 
     /// The watch of this folder. The first call decides what it hears, and how many bytes of changes it keeps, as on Windows.
+    #[boxed]
     pub async fn watch(&self, caller: &mut Caller<'_>, tree: bool, filter: CompletionFilter, budget: usize) -> Result<Arc<Watch>> {
         self.check_listing()?;
         if let Some(watch) = self.watch.get() {

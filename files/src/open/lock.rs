@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use lease::limits::RANGES_PER_REQUEST_MAX;
 use lease::{ByteRange, LOCK_BYTES, Lock, LockSequence, RangeLock, Unlock};
+use tenure_boxed::boxed;
 
 use super::Open;
 use crate::caller::Caller;
@@ -12,6 +13,7 @@ use crate::terms::{AccessMask, Kind};
 
 impl Open {
     /// Locks all of the ranges or none. With `wait` it waits for other clients' locks. The table recognises a replay by its `sequence`.
+    #[boxed]
     pub async fn lock(
         &self,
         caller: &mut Caller<'_>,
@@ -37,6 +39,7 @@ impl Open {
     }
 
     /// Unlocks ranges in order, up to the first that is not locked.
+    #[boxed]
     pub async fn unlock(&self, caller: &mut Caller<'_>, ranges: Vec<ByteRange>, sequence: Option<LockSequence>) -> Result<()> {
         self.check_locking()?;
         if self.is_version() {

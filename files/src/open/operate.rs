@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use lease::{ForeignAccess, Operation, Rejection};
 use rustix::io::Errno;
 use storage::{Handle, Kind};
+use tenure_boxed::boxed;
 
 use super::Open;
 use super::stored::NeededSync;
@@ -20,6 +21,9 @@ use crate::terms::AccessMask;
 /// How long after the table was asked a file may be changed on the strength of its answer. A process that was stopped in between does not know it;
 /// meanwhile its client may have gone on through another node, and others may have written. No client gives a node up that soon.
 const ANSWER_HOLDS: Duration = Duration::from_millis(500);
+
+/// A change of a file. The box keeps [`Open::attempt`] from being compiled for each closure.
+type BoxedChange<T> = Box<dyn FnOnce(&Handle) -> storage::Result<T> + Send>;
 
 /// How the service makes one change of a file.
 #[derive(Clone, Copy)]
@@ -51,6 +55,7 @@ impl Open {
         self.ask_in_log(caller, operation).await
     }
 
+    #[boxed]
     async fn ask_in_log(&self, caller: &mut Caller<'_>, operation: &Operation) -> Result<Instant> {
         let asked = Instant::now();
         if let Some(answer) = self.ask_under_delegation(caller, operation).await {
@@ -126,7 +131,7 @@ impl Open {
         change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
         let _underway = caller.service.changes.token();
-        let changed = self.attempt(caller, plan, asked, change).await?;
+        let changed = self.attempt(caller, plan, asked, Box::new(change)).await?;
         // A change that failed may have been made in part.
         let settled = self.settle(caller, plan.operation).await;
         let changed = changed?;
@@ -143,7 +148,7 @@ impl Open {
         change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
         let _underway = caller.service.changes.token();
-        self.attempt(caller, ChangePlan { operation, cost, write_through: false }, asked, change).await?
+        self.attempt(caller, ChangePlan { operation, cost, write_through: false }, asked, Box::new(change)).await?
     }
 
     /// Changes the file, and first asks again if the table's answer is too old. The outer error means that the file was not touched.
@@ -152,7 +157,7 @@ impl Open {
         caller: &mut Caller<'_>,
         ChangePlan { operation, cost, write_through }: ChangePlan<'_>,
         mut asked: Instant,
-        mut change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
+        mut change: BoxedChange<T>,
     ) -> Result<Result<T>> {
         self.require_writable(caller)?;
         self.refuse_if_special()?;
@@ -175,7 +180,7 @@ impl Open {
             let call = match share.volume.mount().is_remote().then(begin) {
                 // The client may have gone on through another node since the table's answer.
                 Some(None) => {
-                    asked = Box::pin(self.ask_in_log(caller, operation)).await?;
+                    asked = self.ask_in_log(caller, operation).await?;
                     continue;
                 }
                 call => call.flatten(),

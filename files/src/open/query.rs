@@ -1,6 +1,7 @@
 //! Reads the attributes of an open file (MS-FSA 2.1.5.12).
 
 use storage::{Handle, Stat, StreamInfo};
+use tenure_boxed::boxed;
 
 use super::{AppleStream, Open};
 use crate::caller::Caller;
@@ -22,6 +23,7 @@ pub struct Details {
 
 impl Open {
     /// Sizes, times and attributes, with all changes through other nodes. It needs no right, since the answer to an open shows the same.
+    #[boxed]
     pub async fn stat(&self, caller: &mut Caller<'_>) -> Result<Stat> {
         if let Some(seen) = &self.special {
             return Ok(seen.lock().stat);
@@ -30,6 +32,7 @@ impl Open {
     }
 
     /// The same with the `streams` or the `extended` attributes.
+    #[boxed]
     pub async fn details(&self, caller: &mut Caller<'_>, streams: bool, extended: bool) -> Result<Details> {
         if extended {
             self.require(AccessMask::READ_EA)?;

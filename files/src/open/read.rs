@@ -1,6 +1,7 @@
 //! Reads data (MS-FSA 2.1.5.3), and finds the ranges that hold any (MS-FSA 2.1.5.10.23).
 
 use lease::{ByteRange, Operation};
+use tenure_boxed::boxed;
 
 use super::{Open, SHORT_BYTES_MAX};
 use crate::caller::Caller;
@@ -25,7 +26,7 @@ impl Open {
             self.refund_rate(length - read.as_ref().map_or(0, |(_, count)| *count));
             return read;
         }
-        let (info, mut buffer) = (Box::pin(self.read_info(caller, offset, length)).await?, buffer());
+        let (info, mut buffer) = (self.read_info(caller, offset, length).await?, buffer());
         buffer.extend_from_slice(&info);
         Ok((buffer, info.len()))
     }
@@ -65,6 +66,7 @@ impl Open {
     }
 
     /// The offsets and lengths of the first parts of a range that may hold something else than zeroes.
+    #[boxed]
     pub async fn allocated_ranges(
         &self,
         caller: &mut Caller<'_>,

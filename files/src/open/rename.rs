@@ -6,6 +6,7 @@ use identity::Token;
 use lease::FileKey;
 use storage::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty};
 use storage::{Attributes, Case, Handle, Kind, Link, Relocation, SmbPath};
+use tenure_boxed::boxed;
 
 use super::Open;
 use crate::budget::Kept;
@@ -33,6 +34,7 @@ impl Open {
     }
 
     /// Moves the file or folder to this path. With `replace`, a file that has the name is deleted.
+    #[boxed]
     pub async fn rename(&self, caller: &mut Caller<'_>, path: SmbPath, replace: bool) -> Result<()> {
         caller.audit_open(self, "rename", Some(&path));
         self.require(AccessMask::DELETE)?;
@@ -122,6 +124,7 @@ impl Open {
     }
 
     /// Makes a hard link. With `replace`, a file that has the name is deleted.
+    #[boxed]
     pub async fn link(&self, caller: &mut Caller<'_>, path: SmbPath, replace: bool) -> Result<()> {
         caller.audit_open(self, "link", Some(&path));
         self.check_linking(&caller.token)?;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use lease::Operation;
 use storage::Error::{Exists, InvalidParameter, NotFound};
 use storage::{Handle, Kind, Name};
+use tenure_boxed::boxed;
 
 use self::claim::IN_USE;
 use super::Open;
@@ -19,6 +20,7 @@ use crate::terms::AccessMask;
 
 impl Open {
     /// Gives a named stream another name. With `replace`, an empty stream of that name that nobody has open is deleted.
+    #[boxed]
     pub async fn rename_stream(&self, caller: &mut Caller<'_>, name: Name, replace: bool) -> Result<()> {
         self.check_stream_rename(caller)?;
         let occupant = self.claim_occupant(caller, Some(name.clone()), replace).await?;
@@ -45,6 +47,7 @@ impl Open {
     ///
     /// The table knows an open by its stream. So the caller has to use the returned open from now on, and release this one.
     #[doc(hidden)]
+    #[boxed]
     pub async fn move_stream(&self, caller: &mut Caller<'_>, name: Option<Name>, replace: bool) -> Result<Arc<Open>> {
         self.check_stream_rename(caller)?;
         if self.file_kind() == Kind::Directory || name.is_some() == self.is_stream() {

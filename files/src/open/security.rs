@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use lease::Operation;
 use storage::{Extra, Handle};
+use tenure_boxed::boxed;
 
 use super::Open;
 use crate::caller::Caller;
@@ -19,6 +20,7 @@ const OF_OWNER: SecurityInformation =
 
 impl Open {
     /// These parts of the file's descriptor, in the self-relative form of MS-DTYP 2.4.6.
+    #[boxed]
     pub async fn security(&self, caller: &mut Caller<'_>, parts: SecurityInformation) -> Result<Vec<u8>> {
         let mut needed = AccessMask::empty();
         needed.set(AccessMask::READ_CONTROL, parts.intersects(OF_OWNER | SecurityInformation::DACL));
@@ -30,7 +32,7 @@ impl Open {
         }
         if self.has_posix_extensions() {
             // Right after an open, Linux 6.12 can learn the mode and the owners only from here.
-            let attributes = Box::pin(self.unix_attributes(caller)).await?;
+            let attributes = self.unix_attributes(caller).await?;
             return Ok(self.descriptor(caller, false).await?.for_posix(&attributes).encode(parts));
         }
         let with_mode = self.has_mac_modes(caller) && parts.contains(SecurityInformation::DACL);
@@ -79,6 +81,7 @@ impl Open {
     }
 
     /// Sets these parts of the descriptor. It holds for what is opened from then on.
+    #[boxed]
     pub async fn set_security(&self, caller: &mut Caller<'_>, parts: SecurityInformation, descriptor: &[u8]) -> Result<()> {
         caller.audit_open(self, "permissions", None);
         let mut needed = AccessMask::empty();

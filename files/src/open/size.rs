@@ -2,6 +2,7 @@
 
 use lease::Operation;
 use storage::{Handle, Kind};
+use tenure_boxed::boxed;
 
 use super::Open;
 use super::write::{FILE_BYTES_MAX, check_room};
@@ -16,6 +17,7 @@ const UNIT_BYTES: u64 = 4096;
 
 impl Open {
     /// Cuts the file off, or extends it with zeroes.
+    #[boxed]
     pub async fn set_end(&self, caller: &mut Caller<'_>, bytes: u64) -> Result<()> {
         if self.is_finder_info() {
             return self.keep_info_length(bytes);
@@ -27,6 +29,7 @@ impl Open {
     }
 
     /// Reserves space for the file. The space is rounded up to whole units, and less than the size cuts the file off.
+    #[boxed]
     pub async fn set_allocation(&self, caller: &mut Caller<'_>, bytes: u64) -> Result<()> {
         if self.is_finder_info() {
             return self.keep_info_length(0);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use lease::{Operation, Rejection};
 use storage::Error::{AccessDenied, NotFound, Unsupported};
 use storage::{Kind, Link, Object, SmbPath, Special, Stat, Times};
+use tenure_boxed::boxed;
 
 use super::Open;
 use crate::caller::Caller;
@@ -131,6 +132,7 @@ impl Open {
     /// Replaces the open entry, which has to be empty, by a special file. The front end goes on
     /// with the returned open, and releases this one.
     #[doc(hidden)]
+    #[boxed]
     pub async fn turn_into(&self, caller: &mut Caller<'_>, file: SpecialFile) -> Result<Arc<Open>> {
         caller.audit_open(self, "create", None);
         self.check_reparse_change(caller)?;
@@ -157,6 +159,7 @@ impl Open {
     /// Replaces the open special file by an empty file, or by a folder if clients see it as one.
     /// The front end goes on with the returned open.
     #[doc(hidden)]
+    #[boxed]
     pub async fn turn_into_plain(&self, caller: &mut Caller<'_>) -> Result<Arc<Open>> {
         caller.audit_open(self, "delete", None);
         self.check_reparse_change(caller)?;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use identity::Token;
 use storage::{Entry, Handle, Kind, Name, Object, Stat};
+use tenure_boxed::boxed;
 
 use super::{ListRequest, Open};
 use crate::caller::Caller;
@@ -27,6 +28,7 @@ impl Open {
 
     /// The attributes with the type, the mode and the owners.
     #[doc(hidden)]
+    #[boxed]
     pub async fn unix_attributes(&self, caller: &mut Caller<'_>) -> Result<InodeAttributes> {
         let mut attributes = self.inode().attributes(caller).await?;
         if let Some(seen) = &self.special {
@@ -38,6 +40,7 @@ impl Open {
 
     /// The inodes of the file system that users may still take, that are free, and all.
     #[doc(hidden)]
+    #[boxed]
     pub async fn inode_counts(&self, caller: &mut Caller<'_>) -> Result<[u64; 3]> {
         self.inode().inode_counts(caller).await
     }

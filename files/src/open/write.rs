@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use lease::{ByteRange, Operation};
 use storage::{Attributes, Handle, Kind, Stat};
+use tenure_boxed::boxed;
 
 use super::operate::ChangePlan;
 use super::{Open, SHORT_BYTES_MAX};
@@ -30,6 +31,7 @@ pub enum WriteAt {
 
 impl Open {
     /// Writes all of the data. Every node reads it once this returns. With `through` it is on disk by then.
+    #[boxed]
     pub async fn write(&self, caller: &mut Caller<'_>, at: WriteAt, data: Bytes, through: bool) -> Result<()> {
         // A write that is refused must not use up the limits of those who may write.
         if self.check_write(at, data.len() as u64).is_ok() {
@@ -38,7 +40,7 @@ impl Open {
         let _writing = self.share.writing.read().await;
         if self.is_finder_info() && !data.is_empty() {
             Box::pin(self.write_info(caller, at, &data)).await?;
-            return if through { Box::pin(self.sync(caller)).await } else { Ok(()) };
+            return if through { self.sync(caller).await } else { Ok(()) };
         }
         self.write_data(caller, at, data, through).await
     }
@@ -92,12 +94,14 @@ impl Open {
     }
 
     /// Makes all bytes from one offset up to the other zero. The file gets no longer.
+    #[boxed]
     pub async fn zero(&self, caller: &mut Caller<'_>, from: u64, to: u64) -> Result<()> {
         self.zero_range(caller, (from, to), false).await
     }
 
     /// Makes those bytes zero, and frees their space.
     #[doc(hidden)]
+    #[boxed]
     pub async fn punch_hole(&self, caller: &mut Caller<'_>, from: u64, to: u64) -> Result<()> {
         self.zero_range(caller, (from, to), true).await
     }
@@ -122,11 +126,13 @@ impl Open {
     }
 
     /// Waits for the writes that other clients have cached, and puts the file on disk.
+    #[boxed]
     pub async fn flush(&self, caller: &mut Caller<'_>) -> Result<()> {
         self.flush_with(caller, false).await
     }
 
     /// Flushes the file. With `with_names` it also syncs the folders on its path, as a Mac's full sync asks.
+    #[boxed]
     pub async fn flush_with(&self, caller: &mut Caller<'_>, with_names: bool) -> Result<()> {
         // The rights to add a file or a directory have the same bits.
         self.require_any(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA)?;
@@ -140,6 +146,7 @@ impl Open {
     }
 
     /// Puts the writes through this node on disk.
+    #[boxed]
     pub async fn sync(&self, caller: &mut Caller<'_>) -> Result<()> {
         self.sync_with(caller, false).await
     }

@@ -7,6 +7,7 @@ use identity::Token;
 use identity::unix::NOBODY;
 use lease::FileId;
 use storage::{Handle, Stat, Times};
+use tenure_boxed::boxed;
 
 use super::{Entry, Inode};
 use crate::caller::Caller;
@@ -81,6 +82,7 @@ impl NewAttributes {
 
 impl Inode {
     /// Its attributes, with all changes through other nodes.
+    #[boxed]
     pub async fn attributes(&self, caller: &mut Caller<'_>) -> Result<InodeAttributes> {
         // Root mounts a share for all users of its machine, even if `allow` lacks root.
         if self.share.is_top(&self.path()) { caller.enter_as_machine(&self.share) } else { caller.enter(&self.share) }?;
@@ -109,6 +111,7 @@ impl Inode {
     }
 
     /// Sets the owners, the mode and the times. It checks all of them before it changes any.
+    #[boxed]
     pub async fn set(&self, caller: &mut Caller<'_>, new: NewAttributes) -> Result<()> {
         if new == NewAttributes::default() {
             return Ok(());

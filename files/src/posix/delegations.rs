@@ -9,6 +9,7 @@ use lease::{
     Access, ByteRange, Command, ConnectionId, DELEGATIONS_SINCE, Delegation, FileKey, ForeignAccess, NfsClient, NfsCommand,
     NfsOwner, NfsOwnerId, OpenId, Operation, Outcome, SessionId,
 };
+use tenure_boxed::boxed;
 
 use super::{Inode, OpenRequest};
 use crate::caller::Caller;
@@ -74,6 +75,7 @@ impl Service {
     /// Recalls the write delegations that other clients have of these files, because only a holder
     /// knows its file's size (RFC 8881, 10.4.3). Returns false if there are none.
     #[doc(hidden)]
+    #[boxed]
     pub async fn recall_writers(&self, asker: NfsClient, mut files: Vec<FileKey>) -> Result<bool> {
         let Some(near) = self.near.as_ref().filter(|_| !files.is_empty()) else { return Ok(false) };
         // A holder without a session is between two nodes, and cannot hear of a recall.
@@ -101,18 +103,21 @@ impl Service {
 
     /// Gives the locks of one owner to another owner of the same client.
     #[doc(hidden)]
+    #[boxed]
     pub async fn pass_locks(&self, file: FileKey, from: NfsOwner, to: NfsOwnerId) -> Result<()> {
         Ok(self.table.begin_nfs_command(&NfsCommand::PassLocks { file, from, to })?.finish().await.map(drop)?)
     }
 
     /// True if this owner has locked any byte of the range.
     #[doc(hidden)]
+    #[boxed]
     pub async fn has_locks_in(&self, file: FileKey, owner: NfsOwner, range: ByteRange) -> Result<bool> {
         self.read_table(move |state| state.has_nfs_locks_in(&file, owner, range)).await
     }
 
     /// The files and owners of a client's locks.
     #[doc(hidden)]
+    #[boxed]
     pub async fn lock_owners(&self, client: NfsClient) -> Result<BTreeSet<(FileKey, NfsOwner)>> {
         self.read_table(move |state| state.nfs_lock_owners(client)).await
     }
@@ -128,6 +133,7 @@ impl Inode {
 
     /// Records an open that the client has made by itself under a delegation. The caller has checked the rights: the file's mode may refuse them by now.
     #[doc(hidden)]
+    #[boxed]
     pub async fn open_delegated(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
         caller.enter(&self.share)?;
         let ((name, lease_time), handle) = (request.posix.lasting.ok_or(FileError::InvalidParameter)?, self.handle()?);
@@ -151,6 +157,7 @@ impl Open {
     /// Ends a period of use of a delegation's open, which stays in the table. It does for the writes what a close would: it reports their
     /// errors, and breaks the leases on the folder.
     #[doc(hidden)]
+    #[boxed]
     pub async fn rest(&self, caller: &mut Caller<'_>) -> Result<()> {
         if self.handle.has_written() {
             self.sync(caller).await?;

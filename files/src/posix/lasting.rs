@@ -6,6 +6,7 @@ use lease::{
     ByteRange, ClientGuid, CreateGuid, FileKey, LASTING_SINCE, LOCK_BYTES, LastingOpen, LockOwner, NfsLock, NfsOwner, NfsUnlock,
     OpenId, Operation, RangeLock, Reconnect, SessionId,
 };
+use tenure_boxed::boxed;
 
 use super::{Entry, Inode};
 use crate::caller::Caller;
@@ -45,6 +46,7 @@ impl OpenRequest {
 
 impl Inode {
     /// Opens this file. Fails with [`Error::Unavailable`] if it has just been renamed, so that the client tries again.
+    #[boxed]
     pub async fn open(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
         let path = if self.is_of_open { self.share.inode(caller, self.id()).await?.path_in_share() } else { self.path_in_share() };
         let open = match self.share.open(caller, request.wanted(path, CreateDisposition::Open)).await {
@@ -55,6 +57,7 @@ impl Inode {
     }
 
     /// Makes a file in this folder, and opens it. Unless the creation is `guarded`, it opens a file that has the name.
+    #[boxed]
     pub async fn create(&self, caller: &mut Caller<'_>, name: &Name, guarded: bool, request: OpenRequest) -> Result<Created> {
         self.check_writable(&caller.token)?;
         let disposition = if guarded { CreateDisposition::Create } else { CreateDisposition::OpenIf };
@@ -77,12 +80,14 @@ impl Inode {
     }
 
     /// Locks a range, or fails at once if another owner has locked it. It waits for the breaks of SMB leases.
+    #[boxed]
     pub async fn lock(&self, caller: &mut Caller<'_>, owner: NfsOwner, lock: RangeLock) -> Result<()> {
         self.ask_for_lock(caller, (owner, lock), false).await
     }
 
     /// Locks a range. With `wait`, it waits behind the locks and the earlier waiters of both protocols, until the caller cancels.
     #[doc(hidden)]
+    #[boxed]
     pub async fn ask_for_lock(&self, caller: &mut Caller<'_>, (owner, lock): (NfsOwner, RangeLock), wait: bool) -> Result<()> {
         // A lock inside an existing lock splits that lock, so the table may gain two records.
         let file = self.key();
@@ -95,6 +100,7 @@ impl Inode {
     }
 
     /// Has SMB clients send the locks that they cache of this file.
+    #[boxed]
     pub async fn recall_cached_locks(&self, caller: &mut Caller<'_>) -> Result<()> {
         self.foreign(caller, AccessMask::empty())?.ask(caller, &Operation::Read { range: None }).await.map(drop)
     }
@@ -104,6 +110,7 @@ impl Caller<'_> {
     /// Unlocks a range for a client. A client without room in the table may still unlock, but not
     /// cut a lock in two.
     #[doc(hidden)]
+    #[boxed]
     pub async fn unlock_range(&mut self, file: FileKey, owner: NfsOwner, range: ByteRange) -> Result<()> {
         let asked = file.clone();
         let _room = self.reserve_in_table(LOCK_BYTES, move |state| state.adds_nfs_locks(&asked, owner, range, None)).await?;
@@ -154,6 +161,7 @@ impl Service {
     }
 
     /// The opens of a client whose names lie between these two.
+    #[boxed]
     pub async fn holdings(
         &self,
         client: ClientGuid,
@@ -169,6 +177,7 @@ impl Service {
 
     /// The user name under which the table has an open. None if the open has ended.
     #[doc(hidden)]
+    #[boxed]
     pub async fn user_of(&self, open: &LastingOpen) -> Result<Option<String>> {
         let (file, id) = (open.file.clone(), open.id);
         self.read_table(move |state| Some(state.file_info(&file)?.opens.into_iter().find(|open| open.id == id)?.user?.to_string()))
@@ -180,6 +189,7 @@ impl Service {
     /// An OPEN may still be under way in a session that its client has left. If the table granted
     /// it later, the client would never close it.
     #[doc(hidden)]
+    #[boxed]
     pub async fn end_former_sessions(&self, client: ClientGuid, user: &str, spared: Option<SessionId>) -> Result<()> {
         let owned_user = user.to_owned();
         let sessions = self.read_table(move |state| state.sessions_of_client_as(client, &owned_user)).await?;
@@ -195,6 +205,7 @@ impl Service {
     }
 
     /// Gives a session an open that waits for its client. It touches no file, so it works while a share is not served.
+    #[boxed]
     pub async fn take_over(&self, session: SessionId, open: &LastingOpen) -> Result<()> {
         let request =
             Reconnect { session, open: Some(open.id), file: None, create_guid: Some(open.name), persistent: false, lease: None };
@@ -202,6 +213,7 @@ impl Service {
     }
 
     /// Closes an open that was taken over, and whose file this node has not opened.
+    #[boxed]
     pub async fn close_unused(&self, session: SessionId, open: OpenId) -> Result<()> {
         if self.table.close(session, open).await? {
             // An SMB client has marked the file for deletion. The table then orders that by a notice.
@@ -211,16 +223,19 @@ impl Service {
     }
 
     /// Unlocks whatever an owner has locked in a range.
+    #[boxed]
     pub async fn unlock_range(&self, file: FileKey, owner: NfsOwner, range: ByteRange) -> Result<()> {
         Ok(self.table.nfs_unlock(NfsUnlock { file, owner, range }).await?)
     }
 
     /// A lock of either protocol that would refuse this one, with its holder.
+    #[boxed]
     pub async fn lock_in_the_way(&self, file: FileKey, owner: NfsOwner, lock: RangeLock) -> Result<Option<(LockOwner, RangeLock)>> {
         self.read_table(move |state| state.lock_in_the_way(&file, owner, lock)).await
     }
 
     /// True if this owner has locked any byte of the file.
+    #[boxed]
     pub async fn has_locks(&self, file: FileKey, owner: NfsOwner) -> Result<bool> {
         self.read_table(move |state| state.has_nfs_locks(&file, owner)).await
     }

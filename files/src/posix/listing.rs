@@ -2,6 +2,7 @@
 
 use identity::Token;
 use storage::Window;
+use tenure_boxed::boxed;
 
 use super::{Entry, Inode, InodeAttributes};
 use crate::caller::Caller;
@@ -11,6 +12,7 @@ use crate::terms::{AccessMask, FileError, Name};
 
 impl Inode {
     /// The names in this folder, in no order.
+    #[boxed]
     pub async fn names(&self, caller: &mut Caller<'_>) -> Result<Vec<Name>> {
         self.require(caller, AccessMask::READ_DATA).await?;
         let turn = caller.listing_turn(&self.share).await?;
@@ -36,6 +38,7 @@ impl Inode {
 
     /// The attributes of these entries. Each is none if it has gone or is hidden. With `by_id`
     /// the client can find them by their ids afterwards.
+    #[boxed]
     pub async fn list(&self, caller: &mut Caller<'_>, names: Vec<Name>, by_id: bool) -> Result<Vec<Option<InodeAttributes>>> {
         self.require(caller, AccessMask::READ_DATA).await?;
         let turn = caller.listing_turn(&self.share).await?;

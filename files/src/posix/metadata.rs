@@ -1,6 +1,7 @@
 //! The ACL and the extended attributes of a file, which NFS clients share with SMB clients.
 
 use storage::Handle;
+use tenure_boxed::boxed;
 
 use super::{FileType, Inode};
 use crate::caller::Caller;
@@ -13,6 +14,7 @@ use crate::terms::{AccessMask, CompletionFilter, FileError, FullEa, SecurityInfo
 impl Inode {
     /// The entries of its ACL. None for a special file, which has no ACL.
     #[doc(hidden)]
+    #[boxed]
     pub async fn acl(&self, caller: &mut Caller<'_>) -> Result<Option<Vec<Ace>>> {
         let (Ok(handle), Some(ids)) = (self.handle(), &self.share.view.ids) else { return Ok(None) };
         // The host shows its permissions to each user who can reach the file.
@@ -22,6 +24,7 @@ impl Inode {
 
     /// Replaces its ACL. Fails with [`Error::InvalidOwner`] if an entry names no account.
     #[doc(hidden)]
+    #[boxed]
     pub async fn set_acl(&self, caller: &mut Caller<'_>, acl: &[Ace]) -> Result<()> {
         caller.audit(&self.share, "permissions", || self.path_in_share(), None);
         self.check_writable(&caller.token)?;
@@ -38,6 +41,7 @@ impl Inode {
 
     /// Its extended attributes. Their names lack the prefix `user.`, as under Samba.
     #[doc(hidden)]
+    #[boxed]
     pub async fn xattrs(&self, caller: &mut Caller<'_>) -> Result<Vec<FullEa>> {
         if matches!(self.file_type(), FileType::Special(_)) {
             return Ok(Vec::new());
@@ -50,6 +54,7 @@ impl Inode {
     ///
     /// With `must_exist` it fails unless the attribute's presence is that: with [`FileError::Exists`], or with [`FileError::NotFound`].
     #[doc(hidden)]
+    #[boxed]
     pub async fn set_xattr(
         &self,
         caller: &mut Caller<'_>,

@@ -2,6 +2,7 @@
 
 use identity::Token;
 use storage::{Attributes, Link, Relocation};
+use tenure_boxed::boxed;
 
 use super::{FileType, Inode};
 use crate::caller::Caller;
@@ -18,6 +19,7 @@ impl Inode {
     }
 
     /// The entry of this folder with exactly this name, if it has one.
+    #[boxed]
     pub async fn look_for(&self, caller: &mut Caller<'_>, name: &Name) -> Result<Option<Inode>> {
         let name = name.clone();
         match self.run(caller, Cost::Short, move |folder, token| Ok(folder.child(token, &name)?)).await {
@@ -57,6 +59,7 @@ impl Inode {
     }
 
     /// Deletes a name in this folder, whichever entry has it. Of several clients that take one name, one succeeds.
+    #[boxed]
     pub async fn remove_name(&self, caller: &mut Caller<'_>, name: &Name) -> Result<()> {
         // A user's home is writable, but the name of that home is not the user's.
         if self.share.is_above_homes() {
@@ -75,6 +78,7 @@ impl Inode {
 
     /// Deletes the name by which this entry was found. Clients that have the file open keep it. Fails with [`FileError::NotFound`] if the entry has
     /// lost that name.
+    #[boxed]
     pub async fn remove(&self, caller: &mut Caller<'_>) -> Result<()> {
         caller.audit(&self.share, "delete", || self.path_in_share(), None);
         self.check_writable(&caller.token)?;
@@ -94,6 +98,7 @@ impl Inode {
     }
 
     /// Gives this file one more name, in a folder.
+    #[boxed]
     pub async fn link(&self, caller: &mut Caller<'_>, folder: &Inode, name: Name) -> Result<()> {
         caller.audit(&self.share, "link", || self.path_in_share(), Some(&folder.path_in_share().join(&name)));
         self.check_writable(&caller.token)?;
@@ -124,6 +129,7 @@ impl Inode {
     }
 
     /// Moves the entry that has a name in this folder, whichever it is, to a name in a folder. See [`rename`](Inode::rename).
+    #[boxed]
     pub async fn rename_name(&self, caller: &mut Caller<'_>, old: &Name, (folder, new): (&Inode, &Name)) -> Result<bool> {
         let (mut from, mut to, mut retry) = (self.clone(), folder.clone(), Retry::new());
         loop {
@@ -139,6 +145,7 @@ impl Inode {
     }
 
     /// Moves this entry to a name in a folder, in place of the entry that has it. False if that is this very file, so that nothing changes.
+    #[boxed]
     pub async fn rename(&self, caller: &mut Caller<'_>, folder: &Inode, name: Name) -> Result<bool> {
         let replaced = folder.look_for(caller, &name).await?;
         self.rename_over(caller, (folder, name), replaced).await

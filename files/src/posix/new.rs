@@ -5,6 +5,7 @@ use std::sync::Arc;
 use identity::Token;
 use lease::{FileId, Folder, ForeignAccess};
 use storage::{Extra, SmbPath, UnixRights};
+use tenure_boxed::boxed;
 
 use super::{FileType, Inode};
 use crate::caller::Caller;
@@ -21,6 +22,7 @@ impl Inode {
     /// The mode for a new entry of this folder, from the mode and the umask of the client's
     /// program.
     #[doc(hidden)]
+    #[boxed]
     pub async fn mode_for_new(&self, caller: &mut Caller<'_>, new: FileType, mode: Option<u32>, umask: u32) -> Result<Option<u32>> {
         let depends_on_folder =
             |mode: &u32| self.share.volume.is_unix() && (mode & umask != 0 || matches!(new, FileType::Special(_)));
@@ -58,6 +60,7 @@ impl Inode {
     }
 
     /// Makes a folder in this one.
+    #[boxed]
     pub async fn make_folder(&self, caller: &mut Caller<'_>, name: Name, mode: Option<u32>) -> Result<Inode> {
         self.check_writable(&caller.token)?;
         let mut wanted = Wanted::new(SmbPath::default(), AccessMask::READ_ATTRIBUTES, CreateDisposition::Create);
@@ -72,6 +75,7 @@ impl Inode {
     }
 
     /// Makes a special file in this folder. Only a symbolic link has a `target`.
+    #[boxed]
     pub async fn make_special(
         &self,
         caller: &mut Caller<'_>,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use lease::{AskedChange, FileId, Folder, Intent, NameChange, NfsCommand, NfsRequest, Settlement};
 use storage::Extra;
+use tenure_boxed::boxed;
 use tenure_sdk::StandingIntent;
 
 use super::{FileType, Inode};
@@ -16,6 +17,7 @@ use crate::terms::{FileError, Name};
 impl Service {
     /// The change that an earlier try of this request has made, or may have.
     #[doc(hidden)]
+    #[boxed]
     pub async fn change_for(&self, request: NfsRequest) -> Result<Option<AskedChange>> {
         self.read_table(move |state| state.change_for(request)).await
     }
@@ -76,6 +78,7 @@ impl Inode {
     /// An entry that a lost node has made and not reported may lack its owner and mode. No client was told that it has made it, so the service
     /// removes it, and the request makes it again.
     #[doc(hidden)]
+    #[boxed]
     pub async fn is_of_earlier_try(&self, caller: &mut Caller<'_>, (kind, target): (FileType, &[u8])) -> Result<bool> {
         let is_alike = self.file_type() == kind && self.target().unwrap_or_default() == target;
         let Some(request) = caller.waiter.nfs_request().filter(|_| is_alike) else { return Ok(false) };
@@ -109,6 +112,7 @@ impl Inode {
 
     /// The verifier of the exclusive create that made this file. None for any other entry.
     #[doc(hidden)]
+    #[boxed]
     pub async fn verifier(&self, caller: &mut Caller<'_>) -> Result<Option<[u8; 16]>> {
         if self.file_type() != FileType::File {
             return Ok(None);
@@ -118,6 +122,7 @@ impl Inode {
 
     /// Gives a file that [an earlier try has made](Inode::is_of_earlier_try) the verifier of this try, so that its exclusive creation succeeds.
     #[doc(hidden)]
+    #[boxed]
     pub async fn set_verifier(&self, caller: &mut Caller<'_>, verifier: [u8; 16]) -> Result<()> {
         self.run(caller, Cost::Long, move |inode, _| Ok(inode.handle()?.set_extra(Extra::Maker, &verifier)?)).await
     }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use identity::Token;
 use storage::{NamedSnapshot, Window};
+use tenure_boxed::boxed;
 
 pub use self::id::VersionId;
 pub(crate) use self::search::VersionPaths;
@@ -191,6 +192,7 @@ impl VersionPlace {
 impl Share {
     /// The previous version with this id. [`FileError::NotFound`] if the snapshot is gone.
     #[doc(hidden)]
+    #[boxed]
     pub async fn version_inode(self: &Arc<Self>, caller: &mut Caller<'_>, id: VersionId) -> Result<Inode> {
         caller.enter(self)?;
         let folder = self.inode(caller, id.folder).await?;
@@ -228,6 +230,7 @@ impl Inode {
     /// This folder's `.snapshot`, if `name` asks for that. A real entry wins, so the caller looks
     /// for one first.
     #[doc(hidden)]
+    #[boxed]
     pub async fn snapshot_list(&self, caller: &mut Caller<'_>, name: &Name) -> Result<Option<Inode>> {
         if name.host_bytes() != LIST_NAME.as_bytes() || self.version.is_some() || self.share.is_above_homes() {
             return Ok(None);
@@ -242,6 +245,7 @@ impl Inode {
 
     /// Like [`list`](Inode::list), for a `.snapshot` or a folder below one.
     #[doc(hidden)]
+    #[boxed]
     pub async fn list_versions(
         &self,
         caller: &mut Caller<'_>,

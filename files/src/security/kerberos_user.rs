@@ -9,6 +9,7 @@ use identity::unix::{NOBODY, UnixId};
 use identity::{Sid, Token};
 use lease::ShareId;
 use parking_lot::Mutex;
+use tenure_boxed::boxed;
 
 use super::ids::{Ids, NoIds};
 use crate::budget::{Charged, Client, Kept, OverBudget};
@@ -94,6 +95,7 @@ impl KerberosUser {
 impl Share {
     /// The token of an NFS request with Kerberos, under the options of its client's network.
     #[doc(hidden)]
+    #[boxed]
     pub async fn kerberos_user_at(&self, client: IpAddr, user: &KerberosUser) -> Result<Arc<Token>> {
         let (config, accounts) = (self.config(), self.view.ids.as_ref().ok_or(Error::Unavailable)?);
         let (options, mut token) = (config.export_options(Some(client)), user.token(accounts));

@@ -10,6 +10,7 @@ use identity::sid::ADMINISTRATORS;
 use identity::unix::{self, UnixId};
 use identity::{Sid, Token};
 use parking_lot::Mutex;
+use tenure_boxed::boxed;
 
 use super::host::ask_host;
 use super::ids::{Ids, Mapped, own_ids};
@@ -107,6 +108,7 @@ impl Share {
     /// The uid or gid for an owner that an NFS client has sent as a name, such as `alice@example.com`. Macs do that.
     /// Linux sends names with Kerberos.
     #[doc(hidden)]
+    #[boxed]
     pub async fn id_named(&self, name: &str, is_user: bool) -> Result<Option<u32>> {
         let accounts = self.view.ids.as_ref().ok_or(Error::Unavailable)?;
         // The domain of NFSv4 is a setting of the client, and need not be one of Active Directory.
@@ -133,12 +135,14 @@ impl Share {
     }
 
     /// The user of an NFS request, on a share from [`for_posix`](Share::for_posix).
+    #[boxed]
     pub async fn nfs_user(&self, uid: u32, gids: &[u32]) -> Result<Token> {
         self.nfs_user_at(None, uid, gids).await
     }
 
     /// The user of an NFS request, under the options of its client's network.
     #[doc(hidden)]
+    #[boxed]
     pub async fn nfs_user_at(&self, client: Option<IpAddr>, uid: u32, gids: &[u32]) -> Result<Token> {
         let (config, accounts) = (self.config(), self.view.ids.as_ref().ok_or(Error::Unavailable)?);
         let options = config.export_options(client);

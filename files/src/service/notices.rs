@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use lease::{Break, ClientGuid, ConnectionId, LeaseKey, OpenId, OplockBreak, SessionId};
+use tenure_boxed::boxed;
 use tenure_sdk::Notice as OfTable;
 use tokio::sync::watch;
 
@@ -42,6 +43,7 @@ impl Notices {
     }
 
     /// The next notice. None once the incarnation has ended: then the front end drops all its clients. Cancel safe.
+    #[boxed]
     pub async fn recv(&mut self) -> Option<Notice> {
         loop {
             let notice = tokio::select! {

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use rpc::Ready;
+use tenure_boxed::boxed;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -26,6 +27,7 @@ pub struct OwnNode {
 
 impl OwnNode {
     /// Moves the server back whenever it is attached elsewhere. Ends with the server's life, or with the node.
+    #[boxed]
     pub async fn keep_attached(&mut self, service: &Service) -> Option<()> {
         let server = &service.table;
         let (mut attachment, mut ready_for) = (server.attachment(), READY_FOR);

@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use lease::limits::UNRECORDED_MAX;
 use lease::{Break, Caching, ClientGuid, ConnectionId, Generation, LeaseKey, OpenId, Operation, OplockLevel, SessionId};
+use tenure_boxed::boxed;
 
 use super::Service;
 use crate::budget::Account;
@@ -26,6 +27,7 @@ impl Service {
     }
 
     /// Starts a session, with this `id` if the protocol has chosen one. The table ends the same user's `previous` session.
+    #[boxed]
     pub async fn start_session(
         &self,
         (client, connection): (ClientGuid, ConnectionId),
@@ -37,6 +39,7 @@ impl Service {
     }
 
     /// Gives another node the time to record its early answers. A client that leaves that node may want to reconnect those opens.
+    #[boxed]
     pub async fn await_early_answers_elsewhere(&self) {
         if self.shares.iter().any(|slot| self.answers_early(&slot.config())) {
             tokio::time::sleep(UNRECORDED_MAX * 2).await;
@@ -44,12 +47,14 @@ impl Service {
     }
 
     /// Ends a session with all its opens.
+    #[boxed]
     pub async fn end_session(&self, session: SessionId) -> Result<()> {
         self.store_writes_of(session).await;
         Ok(self.table.end_session(session).await?)
     }
 
     /// Ends the sessions that began on a connection. Their durable opens wait for their client.
+    #[boxed]
     pub async fn disconnect(&self, connection: ConnectionId) {
         self.await_changes_of(connection).await;
         if let Err(error) = self.table.disconnect(connection).await {
@@ -59,12 +64,14 @@ impl Service {
     }
 
     /// Tells the table that a client has used an open. A later request with the same CreateGuid is then no replay.
+    #[boxed]
     pub async fn report_use(&self, session: SessionId, open: OpenId) {
         // If the open is not there any more, the table knows more than this node.
         self.confirm(session, open).await.ok();
     }
 
     /// Passes on a client's acknowledgement of a lease break. Without a generation it counts for whichever break runs.
+    #[boxed]
     pub async fn acknowledge(
         &self,
         (client, key): (ClientGuid, LeaseKey),
@@ -75,6 +82,7 @@ impl Service {
     }
 
     /// The same for an oplock.
+    #[boxed]
     pub async fn acknowledge_oplock(
         &self,
         (session, open): (SessionId, OpenId),
@@ -85,6 +93,7 @@ impl Service {
     }
 
     /// Tells the table that a break could not be sent, so that it tries the client's next connection.
+    #[boxed]
     pub async fn report_undeliverable(&self, notice: &Break) {
         let connection = notice.to.connection;
         if let Err(error) = self.table.undeliverable(connection, notice.client, notice.key, notice.generation).await {

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use identity::{Accounts, Token};
 use storage::SmbPath;
+use tenure_boxed::boxed;
 
 use super::{Share, View, top};
 use crate::rules::{NfsSecurity, is_variable};
@@ -56,6 +57,7 @@ impl Share {
 
     /// Makes the user's folder and gives that folder its quota, if the share asks for this.
     #[doc(hidden)]
+    #[boxed]
     pub async fn prepare_home(&self, service: &Arc<Service>, user: &KerberosUser, token: &Token) -> crate::Result<()> {
         let (Some(home), config) = (&self.view.home, self.config()) else { return Ok(()) };
         let is_asked = config.make_folders || config.size.is_some() && service.enforces_sizes();

@@ -9,6 +9,7 @@ use identity::unix::NOBODY;
 use lease::FileId;
 use parking_lot::Mutex;
 use storage::{Handle, Quota, SmbPath, Space, Stat};
+use tenure_boxed::boxed;
 
 use super::{Concern, Cost, Share};
 use crate::caller::Caller;
@@ -60,12 +61,14 @@ impl Bundles {
 
 impl Share {
     /// The size of the share for this user, and the attributes of its top folder.
+    #[boxed]
     pub async fn space(&self, caller: &mut Caller<'_>) -> Result<(Space, Stat)> {
         self.space_at(caller, None).await
     }
 
     /// The sizes of the share's file system without any quota, and the attributes of its top folder.
     #[doc(hidden)]
+    #[boxed]
     pub async fn volume_facts(&self, caller: &mut Caller<'_>) -> Result<(Space, Stat)> {
         let (volume, top) = (self.live().volume.clone(), self.live().top());
         Ok(caller.run(self.live(), Cost::Short, move || Ok((volume.space()?, volume.open_existing(&top)?.stat()?))).await?)

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use identity::{Accounts, Token};
 use storage::{Kind, Name, SmbPath};
+use tenure_boxed::boxed;
 
 use super::{Cost, Registration, Share};
 use crate::budget::Descriptors;
@@ -94,12 +95,14 @@ impl Share {
     }
 
     /// The share as this client is to see it.
+    #[boxed]
     pub async fn connect(self: Arc<Self>, client: Connecting<'_>) -> Result<Arc<Share>, NotConnected> {
         self.connect_with(None, client).await
     }
 
     /// Also makes the user's folder and gives it its quota, if the share asks for that.
     #[doc(hidden)]
+    #[boxed]
     pub async fn connect_through(
         self: Arc<Self>,
         service: &Arc<Service>,
@@ -169,6 +172,7 @@ impl Share {
 
     /// Asks the host for the gids of a user's new ticket. The groups that the user has left count no longer in any case.
     #[doc(hidden)]
+    #[boxed]
     pub async fn renew_ids(&self, token: &Token, user: &str) {
         let is_due = !self.view.of_host.lock().is_empty() && !token.domain_groups().is_empty() && token.uid().is_none();
         let Some(ids) = self.view.ids.as_ref().filter(|_| is_due) else { return };

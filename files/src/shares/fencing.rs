@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use lease::{ConnectionId, FileKey, Incarnation, OpenId, SessionId, VolumeId, Writes, WrittenOpen};
 use parking_lot::Mutex;
 use storage::{CephMount, Storage, WriteCache};
+use tenure_boxed::boxed;
 use tokio::sync::watch;
 
 use super::calls::{Calls, LateChange};
@@ -253,6 +254,7 @@ impl Shares {
     ///
     /// A change that has been under way for `overtaken_after` is reported as late when it returns.
     #[doc(hidden)]
+    #[boxed]
     pub async fn await_calls(&self, lost: Option<Incarnation>, overtaken_after: Duration) -> Busy {
         self.store_writes_of_ended_sessions().await;
         let (calls, service) = (&self.fencing.calls, self.service());
@@ -291,6 +293,7 @@ impl Service {
     /// other nodes even after the fence. A new incarnation moves both into the quarantine, which
     /// the fence ends.
     #[doc(hidden)]
+    #[boxed]
     pub async fn until_fenced_with_hung_call(&self) {
         let Fencing { calls, suspension, .. } = &self.shares.fencing;
         let mut suspension = suspension.subscribe();

@@ -12,6 +12,7 @@ use futures::future::join_all;
 use lease::{OUTAGES_SINCE, VolumeId};
 use rpc::proto::v1 as pb;
 use storage::Storage;
+use tenure_boxed::boxed;
 use tokio::time::{sleep, timeout};
 
 use super::{Member, Shares, Slot};
@@ -106,6 +107,7 @@ impl Slot {
 impl Shares {
     /// Answers another node's `TryStorage` request. True if the try has succeeded in time.
     #[doc(hidden)]
+    #[boxed]
     pub async fn try_storage(&self, share: u64) -> bool {
         let (Some(slot), Some(running)) = (self.with_id(share).filter(|slot| slot.is_working()), self.running.get()) else {
             return false;

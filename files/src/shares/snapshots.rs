@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use lease::{CachedWrites, ClientGuid, ForeignAccess, Operation};
 use storage::{Snapshot, Volume};
+use tenure_boxed::boxed;
 use tokio::time::timeout;
 
 use super::Shares;
@@ -50,6 +51,7 @@ impl Shares {
 
 impl Snapshotting {
     /// Has the clients of all nodes write back what they have cached. They keep their other caching, and their durable handles.
+    #[boxed]
     pub async fn write_back(&self) -> Result<Vec<LateClient>, String> {
         let (config, unavailable) = (self.share.config(), || "the node has no contact with a majority of its cluster".to_owned());
         if self.service.may_have_lent_folders(&config) {
@@ -89,6 +91,7 @@ impl Snapshotting {
     }
 
     /// Waits for the writes that this node has received, because Linux acknowledges a break before they are answered. False if they take too long.
+    #[boxed]
     pub async fn await_writes(&self) -> bool {
         timeout(WRITES_WITHIN, self.share.writing.write()).await.is_ok()
     }
@@ -108,17 +111,20 @@ impl Snapshotting {
     }
 
     /// The share's snapshots, oldest first.
+    #[boxed]
     pub async fn list(&self) -> Result<Arc<[Snapshot]>, String> {
         let resolve = self.service.shares.resolver();
         self.on_volume(move |volume| volume.snapshots(&resolve)).await
     }
 
     /// True if they are those of CephFS, which the node makes itself.
+    #[boxed]
     pub async fn is_of_ceph(&self) -> Result<bool, String> {
         self.on_volume(Volume::has_ceph_snapshots).await
     }
 
     /// Takes a snapshot of CephFS.
+    #[boxed]
     pub async fn take_of_ceph(&self, name: String) -> Result<(), String> {
         let take = move |volume: &Volume| match volume.take_ceph_snapshot(&name) {
             Err(storage::Error::AccessDenied) => Ok(false),
@@ -131,6 +137,7 @@ impl Snapshotting {
 
     /// The names of the snapshots of CephFS at the place of the last one, which is the top of a subvolume if the share lies in one.
     #[doc(hidden)]
+    #[boxed]
     pub async fn names_of_ceph(&self) -> Result<Vec<String>, String> {
         self.on_volume(Volume::ceph_snapshot_names).await
     }
@@ -138,11 +145,13 @@ impl Snapshotting {
     /// Removes any snapshot of the share's folder. With `may_be_above`, the snapshot may also be
     /// one of the subvolume around the share.
     #[doc(hidden)]
+    #[boxed]
     pub async fn remove_nearest_of_ceph(&self, name: String, may_be_above: bool) -> Result<(), String> {
         self.on_volume(move |volume| volume.remove_nearest_ceph_snapshot(&name, may_be_above)).await
     }
 
     /// Removes a snapshot that [`names_of_ceph`](Snapshotting::names_of_ceph) lists.
+    #[boxed]
     pub async fn remove_of_ceph(&self, name: String) -> Result<(), String> {
         self.on_volume(move |volume| volume.remove_ceph_snapshot(&name)).await
     }

@@ -4,6 +4,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use lease::ShareId;
+use tenure_boxed::boxed;
 use tokio::time::{sleep, timeout};
 
 use super::{Member, Shares, Slot};
@@ -18,6 +19,7 @@ const BINS_EVERY: (Duration, Duration) = (Duration::from_secs(1), Duration::from
 impl Shares {
     /// Brings a share in line with its keys at once, after an operator has changed them. Returns its warnings.
     #[doc(hidden)]
+    #[boxed]
     pub async fn review(&self, slot: &Slot) -> Vec<String> {
         let Some(share) = slot.served_now().filter(|_| slot.is_working()) else { return Vec::new() };
         let reviewed = timeout(REVIEW_WITHIN, self.review_share(&share, true)).await;

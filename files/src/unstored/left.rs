@@ -7,6 +7,7 @@ use std::time::Duration;
 use lease::{LeftWrites, OpenId, Rejection};
 use rustix::io::Errno;
 use storage::{Handle, Kind, Listing, Object, Pattern};
+use tenure_boxed::boxed;
 
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -22,6 +23,7 @@ impl Share {
     /// # Errors
     /// [`Error::Unavailable`] while the writes are in doubt, so that the client asks again.
     #[doc(hidden)]
+    #[boxed]
     pub async fn flush_left_open(&self, caller: &mut Caller<'_>, open: OpenId) -> Result<()> {
         caller.enter(self)?;
         let (service, session) = (Arc::clone(&caller.service), caller.session);

@@ -143,7 +143,7 @@ pub(super) async fn to_set(share: &Share, attributes: &Fattr) -> Result<(Option<
         Some(0)
     })?;
     for (name, is_user) in names {
-        let id = Box::pin(share.id_named(&name, is_user)).await?.ok_or(Status::BADOWNER)?;
+        let id = share.id_named(&name, is_user).await?.ok_or(Status::BADOWNER)?;
         *if is_user { &mut new.uid } else { &mut new.gid } = Some(id);
     }
     Ok((size, new))
@@ -152,7 +152,7 @@ pub(super) async fn to_set(share: &Share, attributes: &Fattr) -> Result<(Option<
 /// Sets the ACL if these attributes have one.
 pub(super) async fn set_acl(caller: &mut Caller<'_>, inode: &Inode, attributes: &Fattr) -> Result<()> {
     let Some(acl) = attributes.acl()? else { return Ok(()) };
-    Box::pin(inode.set_acl(caller, &acl)).await.map_err(|error| match stale(error) {
+    inode.set_acl(caller, &acl).await.map_err(|error| match stale(error) {
         _ if error == Error::InvalidOwner => Status::BADOWNER,
         Status::NOTSUPP => Status::ATTRNOTSUPP,
         status => status,

@@ -131,7 +131,7 @@ impl Compound {
             let states = client.states.lock();
             keys.retain(|key| states.of_file(key).next().is_none() && states.delegations.of_file(key).is_none());
         }
-        Ok(Box::pin(self.life.service.recall_writers(client.id.in_table(), keys)).await?)
+        Ok(self.life.service.recall_writers(client.id.in_table(), keys).await?)
     }
 
     /// The attributes of the current file. Linux asks for them after each read, even under a delegation.

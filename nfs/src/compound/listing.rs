@@ -121,7 +121,7 @@ impl Compound {
         if self.is_at_version() {
             let (share, lease_time) = (folder.share.config().share.get(), self.life.announced_lease());
             let source = |(id, file)| Source { space, inodes, ..Source::new(FileHandle::Version { share, id }, file, lease_time) };
-            let versions = Box::pin(folder.list_versions(caller, listed())).await.map_err(stale)?;
+            let versions = folder.list_versions(caller, listed()).await.map_err(stale)?;
             return Ok(versions.into_iter().map(|version| version.map(source)).collect());
         }
         let mut files = folder.list(caller, listed(), with_handles).await?;

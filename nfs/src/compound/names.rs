@@ -44,7 +44,7 @@ impl Compound {
             return Ok(None);
         }
         let Some(found) = folder.look_for(caller, name).await? else { return Ok(None) };
-        Ok(Box::pin(found.is_of_earlier_try(caller, wanted)).await?.then_some(found))
+        Ok(found.is_of_earlier_try(caller, wanted).await?.then_some(found))
     }
 
     /// Turns an error into success, if the cause is the change that a lost node has made for this request.

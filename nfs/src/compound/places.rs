@@ -162,7 +162,7 @@ impl Compound {
             parts.find_map(|part| part.open.as_ref()?.inode_in(&share))
         };
         let inode = match (handle, of_open) {
-            (FileHandle::Version { id, .. }, _) => Box::pin(share.version_inode(caller, id)).await.map_err(stale)?,
+            (FileHandle::Version { id, .. }, _) => share.version_inode(caller, id).await.map_err(stale)?,
             (_, Some(inode)) => inode,
             (_, None) => share.inode(caller, key.file).await.map_err(stale)?,
         };
@@ -273,7 +273,7 @@ impl Compound {
             source.inodes = inode.inode_counts(caller).await?;
         }
         if wanted & ACL != 0 {
-            source.acl = Box::pin(inode.acl(caller)).await.map_err(stale)?;
+            source.acl = inode.acl(caller).await.map_err(stale)?;
         }
         // A client has one cache of a folder for all its users, and each of them gets another listing here.
         source.is_volatile = inode.file_type() == FileType::Folder && inode.is_listed_per_user();

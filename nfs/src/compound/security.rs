@@ -157,7 +157,7 @@ impl Compound {
         }
         let rights = if access == WRITE { AccessMask::WRITE_DATA } else { AccessMask::READ_DATA | AccessMask::EXECUTE };
         // A program may write a file that it has made read-only. The owner could undo that anyway.
-        Box::pin(inode.require(caller, rights | AccessMask::WRITE_DAC)).await.map_err(stale)
+        inode.require(caller, rights | AccessMask::WRITE_DAC).await.map_err(stale)
     }
 
     /// True if the sender may bind and end the sessions of a client.

@@ -1,6 +1,6 @@
 //! The records of the cluster's catalog: their keys, the checks of a change, and their form as TOML. Nothing here does I/O.
 //!
-//! The lease table stores them as bytes ([`lease::Catalog`]). The daemon (`node/src/serve/catalog`) makes changes through the log, and follows them.
+//! The lease table stores them as bytes ([`lease::Catalog`]). The daemon (`node/daemon/src/catalog`) makes changes through the log, and follows them.
 //! Only the program `tenure` uses this crate, so it has no stable API.
 #![doc(hidden)]
 

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use clap::CommandFactory as _;
 use clap_complete::Shell;
+use tenure_common::exit::Failure;
+use tenure_common::output::line;
 
 use crate::cli::Cli;
-use crate::exit::Failure;
-use crate::output::line;
 
 /// Prints what makes a shell complete commands.
 pub(crate) fn completions(shell: Shell) -> Result<(), Failure> {

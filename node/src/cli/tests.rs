@@ -2,59 +2,11 @@
 
 use clap::{CommandFactory, Parser};
 
-use super::{Cli, Verb};
-use crate::commands::lease::Lease;
-use crate::commands::value::file;
-use crate::config::endpoint;
+use super::Cli;
 
 #[test]
 fn the_command_line_is_sound() {
     Cli::command().debug_assert();
-}
-
-#[test]
-fn an_endpoint_is_host_and_port() {
-    for (text, address) in [
-        ("10.0.0.1:7101", "10.0.0.1:7101"),
-        ("http://nas1:7101/", "nas1:7101"),
-        ("[::1]:7101", "[::1]:7101"),
-        (" HTTPS://nas1:7101//", "nas1:7101"),
-        ("grpc://nas1:7101", "nas1:7101"),
-    ] {
-        assert_eq!(endpoint(text).as_deref(), Ok(address));
-    }
-    for text in [
-        "",
-        "7101",
-        "nas1",
-        ":7101",
-        "nas1:0",
-        "nas1:http",
-        "a b:1",
-        "::1:7101",
-        "ftp://nas1:7101",
-        "https://nas1",
-        "nas1:7101/status",
-    ] {
-        assert!(endpoint(text).is_err(), "{text}");
-    }
-}
-
-#[test]
-fn a_file_is_volume_and_id() {
-    let key = file("vol1/7:stream").expect("a file");
-    assert_eq!(key.to_string(), "vol1/00000000000000000000000000000007:stream");
-    for text in ["vol1", "share/7", "vol1/report.doc"] {
-        assert!(file(text).is_err(), "{text}");
-    }
-}
-
-#[test]
-fn endpoints_are_repeated_or_separated_by_commas() {
-    let cli = Cli::parse_from(["tenure", "lease", "list", "-e", "a:1,b:2", "-e", "c:3", "--breaking", "-o", "json"]);
-    let Verb::Lease(Lease::List(list)) = cli.verb else { panic!("another verb") };
-    assert_eq!(list.remote.endpoints, ["a:1", "b:2", "c:3"]);
-    assert!(list.breaking);
 }
 
 /// Values as people write them, each beside the form in which Tenure prints it.
@@ -86,14 +38,6 @@ fn what_can_mean_one_thing_only_is_taken() {
         let (written, meant) = (read(written).unwrap_or_else(|error| panic!("{written}: {error}")), read(meant).expect(meant));
         assert_eq!(written, meant);
     }
-}
-
-#[test]
-fn a_path_that_only_looks_like_an_id_stays_a_path() {
-    let Verb::File(crate::commands::file::File::Who(who)) = Cli::parse_from(["tenure", "file", "who", "VOL1/7"]).verb else {
-        panic!("another verb")
-    };
-    assert_eq!(who.key(), None);
 }
 
 /// The commands of a page: what stands before a comment, a redirection or another command, in words.

@@ -91,7 +91,7 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
             // replay it. A close could reach the table first, and would take the handle away.
             created.open.closed.cancel();
         } else {
-            Box::pin(created.open.release(&mut context.caller()?)).await.ok();
+            created.open.release(&mut context.caller()?).await.ok();
         }
         return Err(status.into());
     }

@@ -77,7 +77,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         session.set_token(if is_anonymous { Token::clone(&session.token()).made_anonymous() } else { security_context });
         session.note_logon(&setup.acceptor);
         for (_, share) in session.disk_trees() {
-            Box::pin(share.renew_ids(&session.token(), session.user_name())).await;
+            share.renew_ids(&session.token(), session.user_name()).await;
         }
         if let Some(channel) = session.channel(connection.id).filter(|_| !session.is_anonymous()) {
             context.sign(channel.signer);

@@ -53,7 +53,7 @@ pub(super) async fn open(context: &mut Context, share: &Arc<Share>, request: &Cr
     let mut wanted = check(context, request)?;
     let version = request.contexts.timewarp.map(|time| seconds_of(time).ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)).transpose()?;
     let mut opened = match (version, announced_special(context, share, &wanted)) {
-        (Some(seconds), _) => Box::pin(share.open_version(&mut context.caller()?, wanted, seconds)).await,
+        (Some(seconds), _) => share.open_version(&mut context.caller()?, wanted, seconds).await,
         (None, Some(file)) => Box::pin(make_special(context, share, wanted, file)).await?,
         (None, None) => open_file(context, share, request, wanted).await?,
     };
@@ -66,7 +66,7 @@ pub(super) async fn open(context: &mut Context, share: &Arc<Share>, request: &Cr
         let at_last_name = Error::File(if context.posix { Exists } else { AccessDenied });
         let may_have_gone =
             version.is_none() && wanted.disposition != CreateDisposition::Create && opened.as_ref().err() == Some(&at_last_name);
-        match Box::pin(share.open_special(&mut context.caller()?, wanted.clone(), version)).await {
+        match share.open_special(&mut context.caller()?, wanted.clone(), version).await {
             Ok(Some(AtSpecial::Opened(created))) => return Ok(created),
             Ok(Some(AtSpecial::Stopped { file, names_behind })) if file.kind == SpecialKind::Symlink => {
                 let unparsed = names::unparsed(&request.name, &wanted.path, names_behind);
@@ -139,12 +139,12 @@ async fn open_file(
     let (wanted, may_be_repeat, is_posix) = (check(context, request)?, context.may_be_repeat(), context.posix);
     let caller = &mut context.caller()?;
     Ok(if error == Exists.into() && may_be_repeat {
-        Box::pin(share.open_as_repeat(caller, wanted)).await
+        share.open_as_repeat(caller, wanted).await
     } else if error == Exists.into() {
-        Box::pin(share.void_mark(caller, wanted)).await.and(Err(error))
+        share.void_mark(caller, wanted).await.and(Err(error))
     } else if is_posix {
         // The name has gone to another file, and Linux still has the old one open under this key.
-        Box::pin(share.open(caller, Wanted { lease: None, ..wanted })).await
+        share.open(caller, Wanted { lease: None, ..wanted }).await
     } else {
         Err(error)
     })

@@ -55,7 +55,7 @@ pub(super) async fn answer(
             let repeated = repeated_open(request, &again)
                 .map(|wanted| super::check::with_client_traits(wanted, context, request))
                 .transpose()?;
-            Box::pin(share.reconnect_sealed(&mut context.caller()?, again, seal, repeated)).await
+            share.reconnect_sealed(&mut context.caller()?, again, seal, repeated).await
         }
         None => share.reconnect(&mut context.caller()?, again).await,
     };

@@ -43,7 +43,7 @@ pub(super) async fn copy(context: &mut Context, target: &Open, request: &IoctlRe
         target.require(AccessMask::READ_DATA).map_err(status)?;
     }
     let (copied, status) = if chunks.is_empty() && context.is_mac() {
-        let bytes = Box::pin(target.copy_whole(&mut context.caller()?, &source)).await.map_err(status)?;
+        let bytes = target.copy_whole(&mut context.caller()?, &source).await.map_err(status)?;
         (CopyResponse { chunks: 0, chunk_bytes: 0, total_bytes: u32::try_from(bytes).unwrap_or(u32::MAX) }, NtStatus::SUCCESS)
     } else if within_limits(&chunks) {
         let extent = |chunk: &Chunk| Extent { from: chunk.source_offset, to: chunk.target_offset, length: chunk.length };

@@ -1,0 +1,54 @@
+//! Asking a person before something is taken from clients.
+
+use std::io::{BufRead, IsTerminal, Write};
+
+use clap::Args;
+use tenure_common::exit::Failure;
+
+/// Whether it is meant, and why.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Consent {
+    /// Do not ask for confirmation; required without a terminal
+    #[arg(long, short)]
+    pub(crate) yes: bool,
+    /// The reason, for the audit log
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    pub(crate) reason: String,
+}
+
+/// Says what will happen and asks whether it is meant, unless it was said so already.
+///
+/// # Errors
+///
+/// Wrong use where nobody can be asked; refused by who was asked.
+pub(crate) fn confirmed(consent: &Consent, what: &str) -> Result<(), Failure> {
+    if consent.yes {
+        return Ok(());
+    }
+    if !has_terminal() {
+        return Err(Failure::Usage(format!("{what} There is no terminal to ask for confirmation: pass --yes to confirm")));
+    }
+    ask(what)
+}
+
+/// True if a person can be asked.
+pub(crate) fn has_terminal() -> bool {
+    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
+}
+
+/// Says what will happen, and fails unless the person at the terminal agrees.
+pub(crate) fn ask(what: &str) -> Result<(), Failure> {
+    let input = std::io::stdin();
+    let mut answer = String::new();
+    let asked = write!(std::io::stderr().lock(), "{what} Go on? [y/N] ").and_then(|()| input.lock().read_line(&mut answer));
+    asked.map_err(|error| Failure::Refused(format!("cannot ask for confirmation: {error}")))?;
+    if is_yes(&answer) { Ok(()) } else { Err(Failure::Refused("nothing was done".to_owned())) }
+}
+
+fn is_yes(answer: &str) -> bool {
+    matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")
+}
+
+#[cfg(test)]
+#[path = "consent_tests.rs"]
+mod tests;

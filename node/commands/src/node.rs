@@ -1,0 +1,115 @@
+//! `tenure node`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use raft::types::NodeId;
+use tenure_common::config::Id;
+use tenure_common::exit::Failure;
+use tenure_common::output::print;
+use tenure_common::status::nodes;
+use tenure_common::status::survey::survey;
+use tenure_sdk::Admin;
+
+use super::member::{Done, list_members};
+use super::remote::{Remote, cluster};
+
+/// How long a node may take to say who it is.
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+
+/// The subcommands of `tenure node`.
+#[derive(Debug, Subcommand)]
+pub enum Node {
+    /// List the nodes of the cluster and their state
+    #[command(alias = "ls")]
+    List(Remote),
+    /// Move a node's SMB servers, clients and leadership to other nodes; it stays a member and still votes
+    Drain {
+        #[command(flatten)]
+        one: NodeOne,
+        /// Drain it even if a share then has no node
+        #[arg(long)]
+        force: bool,
+    },
+    /// Let a drained node serve again
+    Resume(NodeOne),
+}
+
+/// The arguments of the subcommands of `tenure node` that concern one node.
+#[derive(Debug, Args)]
+pub struct NodeOne {
+    /// The node's id, such as n2; by default, the node at the first endpoint
+    #[arg(value_name = "ID")]
+    pub(crate) node: Option<Id>,
+    #[command(flatten)]
+    pub(crate) remote: Remote,
+}
+
+/// See `tenure node drain` and `tenure node resume`.
+pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool, force: bool) -> Result<Done, Failure> {
+    let node = asked.node.map(|id| id.0);
+    let endpoint = match node {
+        None => cluster.endpoints().first().cloned().unwrap_or_default(),
+        Some(node) => endpoint_of(cluster, node).await?,
+    };
+    if !resume {
+        // A node drains itself without an id before it stops, and a refusal would not keep it
+        // running.
+        leaves_one(cluster, node, &endpoint, force || node.is_none()).await?;
+    }
+    let done = cluster.drain(&endpoint, node, resume).await?;
+    let node = NodeId::new(done.node).to_string();
+    let leads = done
+        .leader
+        .map_or_else(|| "there is no leader at the moment".to_owned(), |leader| format!("{} leads", NodeId::new(leader)));
+    let (change, message) = if resume {
+        ("resumed", format!("{node} serves again; {leads}"))
+    } else {
+        (
+            "drained",
+            format!(
+                "{node} is drained: it still votes, but its SMB servers move to other nodes; {leads}. Stop {node} now, or undo \
+                 the drain: tenure node resume {node}"
+            ),
+        )
+    };
+    Ok(Done { change, node, message })
+}
+
+/// Refuses if no other node could take the node's clients.
+async fn leaves_one(cluster: &Admin, node: Option<NodeId>, endpoint: &str, force: bool) -> Result<(), Failure> {
+    let node = match node {
+        Some(node) => node,
+        None => NodeId::new(cluster.status_of(endpoint).await.map_err(Failure::unanswered)?.node),
+    };
+    // Who may only drain his own node can not ask the others.
+    let Ok(report) = survey(&cluster.clone().within(ANSWER_WITHIN), ANSWER_WITHIN).await else { return Ok(()) };
+    report.check_drain(&node.to_string(), force)
+}
+
+/// Where a node is reached: at one of the endpoints if it is there, since operators may not be served where other nodes are.
+async fn endpoint_of(cluster: &Admin, node: NodeId) -> Result<String, Failure> {
+    let endpoints: BTreeMap<usize, String> = cluster.endpoints().iter().cloned().enumerate().collect();
+    let answers = nodes::statuses(&cluster.clone().within(ANSWER_WITHIN), &endpoints).await;
+    let answers: Vec<_> = answers.into_iter().filter_map(|(place, answer)| Some((place, answer.ok()?))).collect();
+    if let Some((place, _)) = answers.iter().find(|(_, answer)| answer.node == node.get()) {
+        return Ok(endpoints[place].clone());
+    }
+    let mut members = answers.iter().flat_map(|(_, answer)| &answer.members);
+    match members.find(|member| member.node == node.get()) {
+        Some(member) => Ok(member.address.clone()),
+        None if answers.is_empty() => Err(Failure::Unavailable(format!("no answer from {}", cluster.endpoints().join(", ")))),
+        None => Err(Failure::Refused(format!("{node} is not a member"))),
+    }
+}
+
+/// `tenure node`.
+pub(crate) async fn run(verb: &Node) -> Result<(), Failure> {
+    let (one, resume, force) = match verb {
+        Node::List(remote) => return list_members(remote).await,
+        Node::Drain { one, force } => (one, false, *force),
+        Node::Resume(one) => (one, true, false),
+    };
+    print(&drain(&cluster(&one.remote)?, one, resume, force).await?, one.remote.output)
+}

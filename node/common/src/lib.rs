@@ -1,0 +1,15 @@
+//! What the daemon, the operator's commands and the lab have in common.
+
+// Only the program uses this crate, so its items are no promise to others.
+#![doc(hidden)]
+
+pub mod catalog_client;
+pub mod catalog_files;
+pub mod cluster_id;
+pub mod config;
+pub mod credentials;
+pub mod exit;
+pub mod lifeline;
+pub mod output;
+pub mod pool;
+pub mod status;

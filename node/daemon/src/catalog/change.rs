@@ -1,0 +1,298 @@
+//! Makes a change of the catalog: this node checks it against the newest version, and the table makes it only if that version still holds.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use lease::{CATALOG_CHANGE_BYTES_MAX, CATALOG_SINCE, Catalog, Order};
+use raft::Consistency;
+use rpc::proto::v1 as pb;
+use rpc::proto::v1::change_catalog_request::Change;
+use smb::Sid;
+use smb::domain::{Query, look_up};
+use tenure_catalog::{Capacity, Draft, Kind, OWN_DOMAIN, Record, Refusal, differences, document, key, needed_level, quoted};
+use tokio::time::{Instant, sleep, timeout_at};
+use tonic::Status;
+
+use super::domain::host_ids;
+use super::{CatalogNode, aside};
+
+/// How long the node waits for a leader before it refuses a read or a change.
+const LEADER_WITHIN: Duration = Duration::from_secs(4);
+/// How long it waits for a new cluster to reach its rule level.
+const FIRST_RAISE_WITHIN: Duration = Duration::from_secs(10);
+/// How long it repeats a change that has met others, or the loss of the leader.
+const REPEAT_FOR: Duration = Duration::from_secs(20);
+/// The longest pause before a repeat, in milliseconds.
+const PAUSE_MILLIS_MAX: u64 = 50;
+
+async fn pause() {
+    sleep(Duration::from_millis(rand::random_range(1..=PAUSE_MILLIS_MAX))).await;
+}
+
+impl CatalogNode {
+    /// The catalog with every change that any node has answered.
+    pub(crate) async fn newest(&self) -> Result<Catalog, Status> {
+        let deadline = Instant::now() + LEADER_WITHIN;
+        loop {
+            let coordinator = self.coordinator.clone();
+            // In a task of its own, because openraft logs an error for a question that is given up.
+            let read =
+                tokio::spawn(async move { coordinator.read(Consistency::Linearizable, |state| state.catalog().clone()).await });
+            match timeout_at(deadline, read).await {
+                Ok(Ok(Ok(catalog))) => return Ok(catalog),
+                Ok(_) if Instant::now() < deadline => pause().await,
+                Ok(_) | Err(_) => return Err(Status::unavailable("the node has no contact with a majority of its cluster")),
+            }
+        }
+    }
+
+    /// Fails until the cluster has reached the rule level of the catalog.
+    pub(super) async fn require_rule_level(&self) -> Result<(), Status> {
+        let deadline = Instant::now() + FIRST_RAISE_WITHIN;
+        loop {
+            self.coordinator.raise_rules().await;
+            let level = self.coordinator.progress().borrow().rule_level;
+            if level >= CATALOG_SINCE {
+                return Ok(());
+            }
+            if level > 1 || self.config.rule_level.get() < CATALOG_SINCE || Instant::now() > deadline {
+                return Err(Status::failed_precondition(format!(
+                    "this needs rule level {CATALOG_SINCE}, but the cluster follows level {level}: upgrade and start every node, and remove rule_level \
+                     from their configurations. tenure upgrade check shows what holds the level back"
+                )));
+            }
+            pause().await;
+        }
+    }
+
+    /// Fails unless every member knows a feature.
+    pub(crate) async fn require_level(&self, feature: &str, needed: u32) -> Result<(), Status> {
+        self.require_rule_level().await?;
+        let level = self.coordinator.progress().borrow().rule_level;
+        if level >= needed {
+            return Ok(());
+        }
+        let why = format!("{feature} needs rule level {needed}, but the cluster follows level {level}");
+        Err(Refusal::Conflict(format!("{why}. tenure upgrade check shows what holds it back")).into())
+    }
+
+    /// Makes the change that `prepare` drafts, and drafts it again whenever another change was quicker.
+    ///
+    /// Returns the catalog afterwards, and the result of the last draft. That is none if an earlier call with this id has made the change.
+    pub(crate) async fn transact<T, F: Future<Output = Result<(Draft, T), Status>>>(
+        &self,
+        id: u64,
+        prepare: impl Fn(Draft) -> F,
+    ) -> Result<(Catalog, Option<T>), Status> {
+        let _alone = self.changing.lock().await;
+        let (mut result, mut deadline) = (None, None);
+        loop {
+            let unknown = |status: Status| Status::deadline_exceeded(status.message());
+            let catalog = self.newest().await.map_err(|status| if deadline.is_some() { unknown(status) } else { status })?;
+            if catalog.has_made(id) {
+                return Ok((catalog, result));
+            }
+            self.require_rule_level().await?;
+            if deadline.is_some_and(|deadline| Instant::now() > deadline) {
+                return Err(Status::deadline_exceeded("the cluster has not taken the change in time"));
+            }
+            let (draft, drafted) = prepare(Draft::new(catalog.clone())).await?;
+            let Some(change) = aside(move || draft.into_change(id).map(lease::CatalogChange::into_orders)).await? else {
+                return Ok((catalog, Some(drafted)));
+            };
+            let too_large =
+                || Refusal::Invalid(format!("the change has more than {} MiB: make it in parts", CATALOG_CHANGE_BYTES_MAX >> 20));
+            result = Some(drafted);
+            if let Err(problem) = self.enter(change.ok_or_else(too_large)?).await {
+                tracing::debug!(
+                    target: "tenure::serve::catalog::change",
+                    problem,
+                    "the outcome of a change of the catalog is unknown; the node looks for it, and repeats it"
+                );
+                pause().await;
+            }
+            deadline.get_or_insert_with(|| Instant::now() + REPEAT_FOR);
+        }
+    }
+
+    /// Has the leader enter orders in the log.
+    pub(crate) async fn enter(&self, orders: Vec<Order>) -> Result<(), String> {
+        let mut leaders = self.coordinator.leader();
+        let (leader, member) = leaders.borrow_and_update().clone().ok_or("the cluster has no leader")?;
+        if leader == self.config.node {
+            return self.coordinator.enter_orders(orders).await.map_err(|why| why.to_string());
+        }
+        let request = pb::EnterOrdersRequest { orders: orders.into_iter().map(Order::into_bytes).collect() };
+        let others = self.others.clone().within(REPEAT_FOR);
+        tokio::select! {
+            entered = others.enter_orders(&member.address, request) => entered.map(drop).map_err(|error| error.to_string()),
+            _ = leaders.changed() => Err("the leader has changed".to_owned()),
+        }
+    }
+
+    /// Carries out `ChangeCatalog`.
+    pub(super) async fn change(self: &Arc<Self>, request: pb::ChangeCatalogRequest) -> Result<pb::ChangeCatalogResponse, Status> {
+        let pb::ChangeCatalogRequest { id, dry_run, change } = request;
+        let change = Arc::new(change.ok_or_else(|| Status::invalid_argument("change: the request names none"))?);
+        let prepare = |draft: Draft| async {
+            let unchanged = draft.clone();
+            let (draft, drafted) = self.draft(draft, Arc::clone(&change)).await?;
+            Ok((if dry_run { unchanged } else { draft }, drafted))
+        };
+        let before = self.applied();
+        let (catalog, drafted) = self.transact(if id == 0 { rand::random() } else { id }, prepare).await?;
+        let (mut response, shares) =
+            drafted.unwrap_or((pb::ChangeCatalogResponse { repeated: true, ..Default::default() }, Vec::new()));
+        response.version = catalog.version();
+        if !dry_run {
+            if catalog.count(Kind::Idmap as u8) > 0 && catalog.may_differ(&before, Kind::Idmap as u8) {
+                match self.ask_for_ids(&[]).await {
+                    Ok(version) => response.version = version,
+                    Err(status) => response.warnings.push(status.message().to_owned()),
+                }
+            }
+            let request = pb::AwaitCatalogRequest { version: response.version, shares: shares.clone() };
+            let (problems, lagging) = self.await_members(request).await;
+            response.warnings.extend(problems.into_iter().chain(self.unenforced_sizes(&before, &shares)));
+            response.lagging = lagging;
+            // A second `user disable` changes no record, and still has to close the opens.
+            let sets_user = matches!(&*change, Change::Set(record) if record.kind == Kind::User.name());
+            if (response.repeated || sets_user || catalog.may_differ(&before, Kind::User as u8))
+                && let Err(why) = self.close_opens_of_barred_users(&before, Some(&change)).await
+            {
+                let why = why.message();
+                response.warnings.push(format!(
+                    "a disabled or removed user may still have open files ({why}): run tenure session end --user NAME"
+                ));
+            }
+        }
+        Ok(response)
+    }
+
+    /// A warning for each of these shares that has got a new size which its file system does not enforce.
+    fn unenforced_sizes(&self, before: &Catalog, shares: &[u64]) -> Vec<String> {
+        let slots = shares.iter().filter_map(|id| self.front.as_ref()?.shares.with_id(*id)).filter(|slot| slot.only_shows_size());
+        let size_before = |name: &str| Record::find(before, Kind::Share, name)?.parsed("size").map(|Capacity(bytes)| bytes);
+        let changed =
+            slots.map(|slot| slot.config()).filter(|share| share.size.is_some() && share.size != size_before(&share.name));
+        changed
+            .map(|share| {
+                format!("the size of share {} is only shown to clients, and not enforced: that takes CephFS", quoted(&share.name))
+            })
+            .collect()
+    }
+
+    /// Drafts and checks an operator's change. Also returns its response so far, and the ids of the shares that it adds or changes.
+    async fn draft(
+        self: &Arc<Self>,
+        mut draft: Draft,
+        change: Arc<Change>,
+    ) -> Result<(Draft, (pb::ChangeCatalogResponse, Vec<u64>)), Status> {
+        let imports = matches!(*change, Change::ImportFiles(true)) && !draft.files_imported();
+        let mut warnings = if imports { self.import_files(&mut draft).await? } else { Vec::new() };
+        let node = Arc::clone(self);
+        let mut draft = aside(move || node.edit(&mut draft, &change).map(|()| draft)).await??;
+        if let Some(feature) = draft.needs_membership() {
+            self.require_level(&feature, lease::MEMBERSHIP_SINCE).await?;
+        }
+        let own_domain = if draft.changes_id_map() { self.own_domain().await } else { None };
+        let mut found = self.look_up_names(draft.foreign_names()).await?;
+        found.extend(own_domain.map(|sid| (OWN_DOMAIN.to_owned(), sid)));
+        let (draft, checked, has_secret, mut warnings, (differences, differences_count)) = aside(move || {
+            draft.resolve(&found)?;
+            if draft.changes_id_map() {
+                draft.check_id_map(&found, &host_ids())?;
+            }
+            draft.check_shared_ids()?;
+            warnings.extend(draft.shared_id_warnings());
+            let has_secret = draft.changed().any(|(_, after)| after.is_some_and(Record::has_secret));
+            let (checked, differences) = (to_be_checked(&draft), differences(&draft));
+            Ok::<_, Refusal>((draft, checked, has_secret, warnings, differences))
+        })
+        .await??;
+        let needed = draft.changed().filter_map(|(_, after)| needed_level(after?)).max_by_key(|(_, needed)| *needed);
+        if let Some((key, needed)) = needed {
+            self.require_level(&format!("the key {key}"), needed).await?;
+        }
+        if has_secret {
+            self.require_privacy().await?;
+        }
+        let shares = checked.iter().filter(|record| record.kind == Kind::Share).filter_map(|share| share.parsed(key::ID)).collect();
+        // An import changes nothing for the nodes.
+        if !imports && !checked.is_empty() {
+            warnings.extend(self.check_with_members(checked, &draft).await?);
+        }
+        Ok((draft, (pb::ChangeCatalogResponse { differences, differences_count, warnings, ..Default::default() }, shares)))
+    }
+
+    fn edit(&self, draft: &mut Draft, change: &Change) -> Result<(), Refusal> {
+        match change {
+            Change::Add(record) => draft.add(record),
+            Change::Set(record) => self.refuse_if_in_files(draft, record).and_then(|()| draft.set(record)),
+            Change::Remove(record) => self.refuse_if_in_files(draft, record).and_then(|()| draft.remove(record)),
+            Change::Document(text) => draft.apply(&document::read(text)?),
+            Change::ImportFiles(_) => Ok(()),
+        }?;
+        if !draft.files_imported() {
+            draft.changed().filter_map(|(_, after)| after).try_for_each(|record| self.check_against_files(record))?;
+        }
+        if self.coordinator.progress().borrow().rule_level >= lease::UNIX_FILES_SINCE {
+            draft.default_to_unix_files();
+        }
+        draft.check(&self.file_shares())
+    }
+
+    /// The SIDs of names that the domain, the file of users or Windows itself knows. It fails if
+    /// the domain of a name does not answer.
+    async fn look_up_names(&self, names: BTreeSet<String>) -> Result<BTreeMap<String, Sid>, Status> {
+        let nobody = (smb::auth::ServerNames::new(""), smb::auth::Users::default());
+        let accounts =
+            self.front.as_ref().map_or(smb::Accounts { names: &nobody.0, users: &nobody.1, domain: None }, super::Front::accounts);
+        let (names, mut found) = (Vec::from_iter(names), BTreeMap::new());
+        // The domain is asked for `other.example\staff` as `staff@other.example`. Any user may have
+        // that logon name, so the account's own name has to match too.
+        let fits = |written: &str, found: &str| {
+            written.split_once('\\').is_none_or(|(_, name)| name.is_empty() || lease::case::same(name, found))
+        };
+        // The domain is asked for so many at a time.
+        for names in names.chunks(64) {
+            let queries: Vec<Query> = names.iter().map(|name| Query::of_name(name)).collect();
+            for ((name, query), named) in names.iter().zip(&queries).zip(look_up(accounts, &queries, false).await) {
+                if let Some(why) = accounts.domain().filter(|_| named.is_none()).and_then(|domain| domain.lookup_problem(query)) {
+                    return Err(Status::failed_precondition(format!(
+                        "cannot look up {} in its domain: {why}. Try again later, or write a SID. Nothing was changed",
+                        quoted(name)
+                    )));
+                }
+                found.extend(named.filter(|named| fits(name, &named.name)).map(|named| (name.clone(), named.sid)));
+            }
+        }
+        Ok(found)
+    }
+
+    /// Fails if the nodes talk plain text beyond the loopback interface.
+    pub(crate) async fn require_privacy(&self) -> Result<(), Status> {
+        let own = [Some(self.config.listen), self.config.admin].into_iter().flatten().map(|address| address.to_string());
+        let mut addresses = own.chain(self.members().await?.into_iter().map(|member| member.member.address));
+        match addresses.find(|address| self.options.tls.is_none() && !rpc::tls::is_loopback(address)) {
+            None => Ok(()),
+            Some(address) => Err(Status::failed_precondition(format!(
+                "the cluster talks plain text at {address}, so password hashes and keys would cross the network unprotected: set tls on all nodes. \
+                 Nothing was changed"
+            ))),
+        }
+    }
+}
+
+/// The records that each node has to look at, without secrets: changed shares and addresses, and new names while the files still count.
+fn to_be_checked(draft: &Draft) -> Vec<Record> {
+    let files_count = !draft.files_imported();
+    let checked = draft.changed().filter_map(|(before, after)| {
+        let after = after?;
+        let is_new_name = files_count && before.is_none() && matches!(after.kind, Kind::User | Kind::Group);
+        let is_whole = matches!(after.kind, Kind::Share | Kind::Address);
+        is_whole.then(|| after.clone()).or_else(|| is_new_name.then(|| Record::new(after.kind, &after.name)))
+    });
+    checked.collect()
+}

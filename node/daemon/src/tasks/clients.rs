@@ -1,0 +1,216 @@
+//! Lists the open files of all nodes, and ends a user's sessions on all nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use futures::future::join_all;
+use futures::{StreamExt as _, stream};
+use lease::{OpenId, case};
+use raft::{Consistency, MemberStatus};
+use rpc::proto::v1 as pb;
+use rpc::proto::v1::run_task_request::Task;
+use rpc::proto::v1::run_task_response::Done;
+use smb::{is_at_or_below, means_user};
+use tenure_catalog::quoted;
+use tenure_common::output::{count, some_of};
+use tenure_common::status::file_path;
+use tonic::{Code, Status};
+
+use crate::catalog::CatalogNode;
+
+const OPENS_PER_PAGE: u32 = 5000;
+/// How long a node may take for a page.
+const PAGE_WITHIN: Duration = Duration::from_secs(4);
+const CLOSED_AT_ONCE: usize = 16;
+
+/// The start of an NFS client's name in the list of sessions, before its address.
+const NFS_CLIENT: &str = "nfs:";
+
+fn is_of_nfs_client(name: &str, open: &pb::OpenFileEntry) -> bool {
+    open.is_nfs && name.strip_prefix(NFS_CLIENT) == Some(&open.address)
+}
+
+fn is_wanted(wanted: &pb::ListOpenFilesRequest, open: &pb::OpenFileEntry) -> bool {
+    let is_of_user = means_user(wanted.user.trim(), &open.user) || is_of_nfs_client(wanted.user.trim(), open);
+    open.id > wanted.after && is_of_user && is_at_or_below(&wanted.below, &open.path)
+}
+
+fn page_size(wanted: &pb::ListOpenFilesRequest) -> usize {
+    (if wanted.page_size == 0 { OPENS_PER_PAGE } else { wanted.page_size.min(OPENS_PER_PAGE) }) as usize
+}
+
+/// The wanted opens with the lowest ids. Of two entries for one open, the later one counts.
+fn page(wanted: &pb::ListOpenFilesRequest, opens: impl Iterator<Item = pb::OpenFileEntry>) -> pb::ListOpenFilesResponse {
+    let by_id: BTreeMap<u64, _> = opens.filter(|open| is_wanted(wanted, open)).map(|open| (open.id, open)).collect();
+    let more = by_id.len() > page_size(wanted);
+    pb::ListOpenFilesResponse { opens: by_id.into_values().take(page_size(wanted)).collect(), more, problems: Vec::new() }
+}
+
+/// Reads an IP address, with or without a port.
+fn ip_of(address: &str) -> Option<IpAddr> {
+    address.parse().map(|socket: SocketAddr| socket.ip()).or_else(|_| address.parse()).ok().map(|ip| ip.to_canonical())
+}
+
+/// The one connected user whom a name means. A full name wins over names in domains.
+fn meant_user<'a>(name: &'a str, connected: &BTreeSet<&'a str>) -> Result<&'a str, Status> {
+    match connected.iter().find(|user| case::same(user, name)) {
+        Some(user) => Ok(user),
+        None if connected.len() <= 1 => Ok(connected.first().unwrap_or(&name)),
+        None => {
+            let users = some_of(connected.iter().map(|user| quoted(user)));
+            Err(Status::invalid_argument(format!("{} can mean {users}: write the domain too. Nothing was changed", quoted(name))))
+        }
+    }
+}
+
+impl CatalogNode {
+    /// One page of the opens of this node's clients.
+    pub(super) async fn own_open_files(&self, wanted: &pb::ListOpenFilesRequest) -> Result<pb::ListOpenFilesResponse, Status> {
+        let Some(clients) = self.clients() else { return Ok(pb::ListOpenFilesResponse::default()) };
+        // A node may have a million opens, and the runtime's other tasks must not wait for them.
+        let (of_smb, mut of_nfs) = tokio::task::block_in_place(|| {
+            let of_smb = clients.smb.open_files(wanted.after).filter(|open| is_wanted(wanted, open));
+            (of_smb.take(page_size(wanted) + 1).collect::<Vec<_>>(), clients.nfs.open_files(wanted.after))
+        });
+        // The table applies no entry during a read, so each read is short.
+        for opens in of_nfs.chunks_mut(OPENS_PER_PAGE as usize) {
+            let files: Vec<_> = opens.iter_mut().map(|open| open.unnamed.take()).collect();
+            let names = move |state: &lease::State| files.iter().map(|file| state.name_of(file.as_ref()?).cloned()).collect();
+            let names: Vec<_> =
+                self.coordinator.read(Consistency::Stale, names).await.map_err(|why| rpc::status::unavailable(&why))?;
+            opens.iter_mut().zip(names).for_each(|(open, name)| open.entry.path.push_str(&name.unwrap_or_default()));
+        }
+        let opens = of_smb.into_iter().chain(of_nfs.into_iter().map(|open| open.entry));
+        Ok(page(wanted, opens.map(|open| pb::OpenFileEntry { node: self.config.node.get(), ..open })))
+    }
+
+    /// A sentence on a member that has not answered. None if the member serves no clients.
+    async fn missing_clients_warning(&self, member: &MemberStatus, members: &[MemberStatus], why: &str) -> Option<String> {
+        let may_serve = self.may_serve(member.node, members.iter().map(|member| member.node).collect(), true).await;
+        may_serve.then(|| format!("sessions or open files of {} may be left out: {why}", member.node))
+    }
+
+    /// Reads `share/folder`, a UNC path or an `smb://` address. Fails if there is no such share.
+    async fn folder_in_share(&self, written: &str) -> Result<String, Status> {
+        let parsed = file_path::parse(written).map_err(|failure| Status::invalid_argument(failure.to_string()))?;
+        let path = format!("{}/{}", parsed.share, parsed.path);
+        if let Some(share) = path.split(['/', '\\']).find(|name| !name.is_empty()) {
+            let advise = |status: Status| {
+                let advice = if status.code() == Code::NotFound { ". Write the path as SHARE/FOLDER" } else { "" };
+                Status::new(status.code(), format!("{}{advice}", status.message()))
+            };
+            self.share_named(share).await.map_err(advise)?;
+        }
+        Ok(path)
+    }
+
+    /// Carries out `ListOpenFiles`.
+    pub(super) async fn open_files(&self, mut wanted: pb::ListOpenFilesRequest) -> Result<pb::ListOpenFilesResponse, Status> {
+        if !wanted.below.trim().is_empty() {
+            wanted.below = self.folder_in_share(&wanted.below).await?;
+        }
+        let members = self.members().await?;
+        let asked = members.iter().map(|member| self.run_at(member, Task::ListOpens(wanted.clone()), PAGE_WITHIN));
+        let (mut live, mut more, mut problems) = (Vec::new(), false, Vec::new());
+        for (member, answer) in members.iter().zip(join_all(asked).await) {
+            match answer {
+                Ok(Some(Done::Opens(own))) => {
+                    more |= own.more;
+                    live.extend(own.opens);
+                }
+                Ok(_) => return Err(super::wrong_answer()),
+                Err(status) => problems.extend(self.missing_clients_warning(member, &members, status.message()).await),
+            }
+        }
+        let kept = self.kept_files().await?.into_iter();
+        let kept =
+            kept.map(|pb::OpenFile { id, user, path, access }| pb::OpenFileEntry { id, user, path, access, ..Default::default() });
+        let all = page(&wanted, kept.chain(live));
+        Ok(pb::ListOpenFilesResponse { opens: all.opens, more: more || all.more, problems })
+    }
+
+    /// The opens under a name that belong to no SMB session, and so outlast the end of all
+    /// sessions.
+    async fn opens_outside_sessions(&self, name: &str, problems: &mut BTreeSet<String>) -> Result<Vec<pb::OpenFileEntry>, Status> {
+        let (mut wanted, mut opens) = (pb::ListOpenFilesRequest { user: name.to_owned(), ..Default::default() }, Vec::new());
+        loop {
+            let page = self.open_files(wanted.clone()).await?;
+            wanted.after = page.opens.last().map_or(u64::MAX, |last| last.id);
+            problems.extend(page.problems);
+            opens.extend(page.opens.into_iter().filter(|open| open.is_nfs || open.node == 0));
+            if !page.more {
+                return Ok(opens);
+            }
+        }
+    }
+
+    /// Carries out `EndUserSessions`.
+    pub(super) async fn end_user(&self, name: &str, address: &str) -> Result<pb::EndUserSessionsResponse, Status> {
+        let from = ip_of(address);
+        if name.is_empty() {
+            return Err(Status::invalid_argument("name the user, as tenure session list shows the name"));
+        } else if from.is_none() && !address.is_empty() {
+            return Err(Status::invalid_argument(format!("{} is no IP address, such as 10.0.0.7", quoted(address))));
+        }
+        let (members, mut sessions, mut problems) = (self.members().await?, Vec::new(), BTreeSet::new());
+        for (member, answer) in members.iter().zip(join_all(members.iter().map(|member| self.sessions_of(member.clone()))).await) {
+            match answer {
+                Ok(own) => sessions.extend(own.into_iter().filter(|(_, session)| means_user(name, &session.user))),
+                Err(error) => problems.extend(self.missing_clients_warning(member, &members, &error.to_string()).await),
+            }
+        }
+        let opens = self.opens_outside_sessions(name, &mut problems).await?;
+        let in_browsers: Vec<String> = self.browser_users().into_iter().filter(|user| means_user(name, user)).collect();
+        let connected = sessions.iter().map(|(_, session)| &session.user).chain(opens.iter().map(|open| &open.user));
+        let connected = connected.chain(&in_browsers).map(String::as_str).collect();
+        // A local user who is not connected must not be taken for a namesake in a domain.
+        let is_local = self.front().is_some_and(|front| front.users.identity(name).is_some());
+        let user = if is_local || name.starts_with(NFS_CLIENT) { name } else { meant_user(name, &connected)? }.to_owned();
+        let is_meant = |own: &str, address: &str| case::same(own, &user) && from.is_none_or(|from| ip_of(address) == Some(from));
+        sessions.retain(|(_, session)| is_meant(&session.user, &session.address));
+        self.end_sessions(&sessions).await?;
+        let browser_logons = in_browsers.iter().filter(|own| is_meant(own, "")).count() as u64;
+        if browser_logons > 0 {
+            self.end_browser_logons(&user).await?;
+        }
+        let disconnected = opens.iter().filter(|open| open.node == 0 && case::same(&open.user, &user)).count() as u64;
+        if from.is_some() && disconnected > 0 {
+            let opens = count(disconnected, "disconnected open");
+            problems.insert(format!(
+                "the user still has {opens}, whose client address is unknown: run tenure session end with only --user"
+            ));
+        }
+        let ids: Vec<OpenId> = opens
+            .iter()
+            .filter(|open| is_meant(if is_of_nfs_client(name, open) { name } else { &open.user }, &open.address))
+            .map(|open| OpenId::new(open.id))
+            .collect();
+        let (mut closing, mut opens_without_session) =
+            (stream::iter(ids).map(|id| self.close(id)).buffer_unordered(CLOSED_AT_ONCE), 0);
+        while let Some(closed) = closing.next().await {
+            match closed {
+                Ok(_) => opens_without_session += 1,
+                // The client has closed the file meanwhile.
+                Err(status) if status.code() == Code::NotFound => {}
+                Err(status) => return Err(status),
+            }
+        }
+        // One warning for each silent node is enough. The text before the colon names the node.
+        let mut problems = Vec::from_iter(problems);
+        problems.dedup_by(|one, other| one.split(':').next() == other.split(':').next());
+        Ok(pb::EndUserSessionsResponse { user, sessions: sessions.len() as u64, opens_without_session, browser_logons, problems })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::meant_user;
+
+    #[test]
+    fn a_name_without_its_domain_has_to_mean_one_user() {
+        assert_eq!(meant_user("Alice", &[r"A\alice"].into()).ok(), Some(r"A\alice"));
+        assert_eq!(meant_user("Alice", &[r"A\alice", "alice"].into()).ok(), Some("alice"));
+        assert!(meant_user("alice", &[r"A\alice", r"B\alice"].into()).is_err());
+    }
+}

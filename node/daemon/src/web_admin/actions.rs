@@ -1,0 +1,172 @@
+//! Turns a form into the call that the matching command makes. The call checks it and audits it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft::types::NodeId;
+use rpc::proto::v1 as pb;
+use rpc::proto::v1::catalog_service_server::CatalogService as _;
+use rpc::proto::v1::change_catalog_request::Change;
+use rpc::proto::v1::file_server_service_server::FileServerService as _;
+use rpc::proto::v1::management_service_server::ManagementService as _;
+use tenure_catalog::{Kind, Record, Type, quoted};
+use tenure_common::output::Report as _;
+use tenure_common::status::tasks::EndedSessions;
+use tenure_common::status::unfenced;
+use tonic::{Request, Status};
+
+use super::form::Fields;
+use super::html::{Html, Visit, html, warnings};
+use super::records::{self, field_names, shown_value};
+
+/// The time for a page and its style sheet to reach the browser, before the node's addresses move.
+const PAGE_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
+
+const REPEATED: &str = "This form was sent before, and its change was made then.";
+/// The forms that a node remembers as carried out.
+const DONE_FORMS_MAX: usize = 1024;
+
+/// The result of an action, with its message.
+pub(super) enum Outcome {
+    Done(Html),
+    /// This node is about to give its addresses away, and the browser has to ask again afterwards.
+    Leaving(Html),
+}
+
+fn success(sentence: &str, caveats: &[String]) -> Html {
+    html!(r#"<p class="message good" role="status">{}</p>{}"#, sentence, warnings(caveats))
+}
+
+fn malformed(field: &str) -> Status {
+    Status::invalid_argument(format!("The form's field {field} is wrong. Nothing was changed."))
+}
+
+/// Carries a form out once. A browser sends it again on a reload, or after the loss of a node.
+pub(super) async fn run(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
+    if visit.site.node().applied().has_made(form.id) || visit.site.done_forms.lock().contains(&form.id) {
+        return Ok(Outcome::Done(success(REPEATED, &[])));
+    }
+    let outcome = call(visit, form).await?;
+    let mut done = visit.site.done_forms.lock();
+    done.push_front(form.id);
+    done.truncate(DONE_FORMS_MAX);
+    Ok(outcome)
+}
+
+async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
+    let (service, text, reason) = (&visit.site.service, |name| form.get(name).to_owned(), String::new());
+    Ok(Outcome::Done(match form.get("action") {
+        "add" | "set" | "remove" => change(visit, form).await?,
+        "take-snapshot" => {
+            let taken = service.take_snapshot(Request::new(pb::TakeSnapshotRequest { share: text("share") })).await?.into_inner();
+            let late = taken
+                .late
+                .iter()
+                .map(|late| format!("it may lack the last writes of {}, as to {}", quoted(&late.user), quoted(&late.path)));
+            let caveats: Vec<String> = late.chain(taken.warnings).collect();
+            success(&format!("Took the snapshot {} of share {}.", taken.name, quoted(&taken.share)), &caveats)
+        }
+        "delete-snapshot" => {
+            let unix_seconds = Some(form.get("time").parse().map_err(|_| malformed("time"))?);
+            let request = pb::DeleteShareSnapshotRequest { share: text("share"), name: text("snapshot"), reason, unix_seconds };
+            service.delete_share_snapshot(Request::new(request)).await?;
+            success(&format!("Deleted the snapshot {}.", quoted(form.get("snapshot"))), &[])
+        }
+        "close" => {
+            let request = pb::CloseOpenRequest { open: form.get("open").parse().map_err(|_| malformed("open"))?, reason };
+            success(&format!("Closed {}.", quoted(&service.close_open(Request::new(request)).await?.into_inner().file)), &[])
+        }
+        "end-sessions" => {
+            let request = pb::EndUserSessionsRequest { user: text("user"), address: text("address"), reason };
+            let ended = EndedSessions::from(service.end_user_sessions(Request::new(request)).await?.into_inner());
+            success(&ended.for_people(), &ended.problems)
+        }
+        "drain" => return Box::pin(drain(visit, form.get("node").parse().map_err(|_| malformed("node"))?)).await,
+        "resume" => {
+            let node: NodeId = form.get("node").parse().map_err(|_| malformed("node"))?;
+            visit.site.node().drain_member(node, true).await?;
+            success(&format!("{node} serves again."), &[])
+        }
+        _ => return Err(malformed("action")),
+    }))
+}
+
+async fn drain(visit: &Visit<'_>, node: NodeId) -> Result<Outcome, Status> {
+    let (own, report) = (Arc::clone(visit.site.node()), visit.site.surveyor.survey().await?);
+    report.check_drain(&node.to_string(), false).map_err(|failure| Status::failed_precondition(failure.to_string()))?;
+    let has_address = own.options.pool.iter().flat_map(|pool| pool.statuses()).any(|address| address.held);
+    let Some(peer) = rpc::caller().address.filter(|_| node == own.config.node && has_address && report.members.len() > 1) else {
+        own.drain_member(node, false).await?;
+        return Ok(Outcome::Done(success(&format!("{node} is drained, and its pool addresses move to other nodes."), &[])));
+    };
+    // The browser may use an address that the drain takes away, so the answer has to leave first.
+    // The audit log gets a failure, and the overview then shows that the node still serves.
+    tokio::spawn(rpc::as_administrator(&visit.logon.name, peer, async move {
+        tokio::time::sleep(PAGE_ARRIVES_WITHIN).await;
+        own.drain_member(node, false).await
+    }));
+    Ok(Outcome::Leaving(success(&format!("{node} begins to drain. The overview shows the result in a moment."), &[])))
+}
+
+/// The settings for the fields that the administrator has changed. `now` is the present record.
+fn settings(now: &Record, form: &Fields) -> Result<Vec<pb::CatalogSetting>, Status> {
+    let mut settings = Vec::new();
+    for (key, of_type) in now.kind.keys() {
+        let [field, former] = field_names(key);
+        let (before, present) = (form.get(&former), shown_value(now, key, *of_type));
+        let Some(typed) = form.find(&field).filter(|typed| *typed != before && *typed != present) else { continue };
+        let mut set =
+            |key: &str, value: &str| settings.push(pb::CatalogSetting { key: key.to_owned(), values: vec![value.to_owned()] });
+        if present != before {
+            let why = format!(
+                "Somebody has changed {key} to {} meanwhile. Nothing was changed: save again to replace that.",
+                quoted(&present)
+            );
+            return Err(Status::aborted(why));
+        } else if *of_type == Type::Password && (typed.trim().is_empty() || typed != form.get("repeated")) {
+            return Err(Status::invalid_argument("The two passwords differ or are blank. Nothing was changed."));
+        } else if *key == "members" {
+            // A large group would be rewritten for each change of one member.
+            let [old, new] = [before, typed].map(|list| list.split([',', ';']).map(str::trim).collect::<BTreeSet<_>>());
+            set("members-", &old.difference(&new).copied().collect::<Vec<_>>().join(","));
+            set("members+", &new.difference(&old).copied().collect::<Vec<_>>().join(","));
+        } else {
+            set(key, typed);
+        }
+    }
+    Ok(settings)
+}
+
+async fn change(visit: &Visit<'_>, form: &Fields) -> Result<Html, Status> {
+    let kind = [Kind::Share, Kind::User, Kind::Group].into_iter().find(|kind| kind.name() == form.get("kind"));
+    let (kind, name) = (kind.ok_or_else(|| malformed("kind"))?, form.get("name"));
+    let record = |settings| pb::CatalogRecord { kind: kind.name().to_owned(), name: name.to_owned(), settings };
+    let catalog = visit.site.node().applied();
+    let (verb, change) = match form.get("action") {
+        // The catalog would give an existing user the new password.
+        "add" if Record::find(&catalog, kind, name.trim_start_matches('\u{feff}').trim()).is_some() => {
+            return Err(Status::already_exists(format!(
+                "The {} {} exists already. Nothing was changed.",
+                kind.name(),
+                quoted(name)
+            )));
+        }
+        "add" => ("Added", Change::Add(record(settings(&Record::new(kind, name), form)?))),
+        "set" => ("Changed", Change::Set(record(settings(&records::named(visit, kind, name).await?, form)?))),
+        _ => ("Removed", Change::Remove(record(Vec::new()))),
+    };
+    let request = pb::ChangeCatalogRequest { id: form.id, dry_run: false, change: Some(change) };
+    let mut changed = visit.site.service.change_catalog(Request::new(request)).await?.into_inner();
+    if kind == Kind::Share && form.get("action") == "add" {
+        unfenced::warn(&visit.site.node().others, name, &mut changed.warnings).await;
+    }
+    let lagging =
+        changed.lagging.iter().map(|node| format!("{node} has not confirmed the change, and may serve clients without it"));
+    let sentence = match changed.differences_count {
+        _ if changed.repeated => REPEATED.to_owned(),
+        0 => "Nothing differs, so nothing was changed.".to_owned(),
+        _ => format!("{verb} the {} {}.", kind.name(), quoted(name)),
+    };
+    Ok(success(&sentence, &lagging.chain(changed.warnings).collect::<Vec<_>>()))
+}

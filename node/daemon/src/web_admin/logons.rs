@@ -1,0 +1,176 @@
+//! Administrators' logons. The catalog has each under the hash of its cookie, so all nodes know it.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use sha2::{Digest as _, Sha256};
+use smb::auth::Administrator;
+use smb::domain::now;
+use tenure_catalog::{Draft, Kind, Record, hex, quoted};
+use tonic::Status;
+
+use super::Site;
+use crate::catalog::CatalogNode;
+
+const LOGON_LASTS: Duration = Duration::from_secs(8 * 3600);
+/// A further logon ends the oldest.
+const LOGONS_MAX: usize = 256;
+/// A machine gets so many wrong passwords on each node, and then has to wait.
+const GUESSES_MAX: u32 = 10;
+const GUESSES_COUNT_FOR: Duration = Duration::from_secs(60);
+const GUESSERS_MAX: usize = 10_000;
+
+/// Each machine's recent attempts that have not succeeded, with the time of the first.
+#[derive(Debug, Default)]
+pub(super) struct Guesses(Mutex<BTreeMap<IpAddr, (Instant, u32)>>);
+
+impl Guesses {
+    /// Counts an attempt before its check, so that attempts side by side gain nothing. False if the
+    /// machine has to wait.
+    fn admit(&self, host: IpAddr, now: Instant) -> bool {
+        let mut all = self.0.lock();
+        all.retain(|_, (first, _)| now.duration_since(*first) < GUESSES_COUNT_FOR);
+        if all.get(&host).map_or(all.len() >= GUESSERS_MAX, |(_, count)| *count >= GUESSES_MAX) {
+            return false;
+        }
+        all.entry(host).or_insert((now, 0)).1 += 1;
+        true
+    }
+
+    fn note_success(&self, host: IpAddr) {
+        self.0.lock().entry(host).and_modify(|(_, count)| *count = count.saturating_sub(1));
+    }
+}
+
+/// A valid logon.
+pub(super) struct Logon {
+    pub(super) name: String,
+    cookie: String,
+}
+
+fn digest(purpose: &str, secret: &str) -> String {
+    hex(&Sha256::new().chain_update(purpose).chain_update(secret).finalize())
+}
+
+fn record_name(cookie: &str) -> String {
+    digest("logon", cookie)
+}
+
+impl Logon {
+    /// The CSRF token of this logon. Another site can neither read the token nor derive it.
+    pub(super) fn form_token(&self) -> String {
+        digest("form", &self.cookie)
+    }
+
+    /// Compares digests, so that the time taken tells nothing about the token.
+    pub(super) fn has_form_token(&self, sent: &str) -> bool {
+        digest(&self.cookie, sent) == digest(&self.cookie, &self.form_token())
+    }
+}
+
+impl Site {
+    /// The newest accounts. A node without a majority may have missed a change, so it admits
+    /// nobody.
+    async fn accounts(&self) -> Result<smb::Accounts<'_>, Status> {
+        self.node().newest().await?;
+        // A browser that hangs up must not stop the node between two steps of a change.
+        let node = Arc::clone(self.node());
+        rpc::for_caller(Box::pin(async move {
+            node.follow_applied().await;
+            Ok(())
+        }))
+        .await?;
+        Ok(self.node().front().ok_or_else(|| Status::unavailable("the node knows no users"))?.accounts())
+    }
+
+    /// None unless the cookie is of a logon that lasts, and whose user is still an administrator.
+    pub(super) async fn logon_of(&self, cookie: &str) -> Result<Option<Logon>, Status> {
+        let accounts = self.accounts().await?;
+        let record = Record::find(&self.node().applied(), Kind::WebLogon, &record_name(cookie));
+        let Some(record) = record.filter(|record| record.parsed("until") > Some(now())) else { return Ok(None) };
+        let [name, valid_by] = ["user", "valid_by"].map(|key| record.text(key).unwrap_or_default().to_owned());
+        let user = Administrator { name, valid_by };
+        Ok(user.is_valid(accounts).then(|| Logon { name: user.name, cookie: cookie.to_owned() }))
+    }
+
+    /// Checks a password, and returns the cookie of a new logon.
+    pub(super) async fn log_on(&self, peer: SocketAddr, name: &str, password: &str) -> Result<String, Status> {
+        let (accounts, host) = (self.accounts().await?, smb::host(peer.ip()));
+        if !self.guesses.admit(host, Instant::now()) {
+            return Err(Status::resource_exhausted("Too many logons have failed. Try again in a minute."));
+        }
+        let user = Box::pin(Administrator::log_on(accounts, peer.ip(), name.trim(), password)).await.map_err(|why| {
+            tracing::warn!(target: "audit", from = %peer, who = quoted(name), %why, "a logon in a browser has failed");
+            Status::permission_denied("That is no administrator's name and password. The node's log has the cause.")
+        })?;
+        self.guesses.note_success(host);
+        let cookie = hex(&rand::random::<[u8; 32]>());
+        let record = Record::new(Kind::WebLogon, record_name(&cookie)).with("user", &user.name).with("valid_by", &user.valid_by);
+        let add = |draft: &mut Draft| {
+            let mut known = draft.all(Kind::WebLogon);
+            known.sort_by_key(|logon| std::cmp::Reverse(logon.parsed::<u64>("until")));
+            let staying = known.partition_point(|logon| logon.parsed("until") > Some(now())).min(LOGONS_MAX - 1);
+            known[staying..].iter().for_each(|logon| draft.delete(Kind::WebLogon, &logon.name));
+            // `tenure web disable` may have come first, and has to end every logon.
+            if draft.get(Kind::Web, "").is_some() {
+                draft.put(record.clone().with("until", now() + LOGON_LASTS.as_secs()));
+            }
+        };
+        self.node().update_logons(add).await?;
+        tracing::info!(target: "audit", from = %peer, who = user.name, "an administrator has logged on in a browser");
+        Ok(cookie)
+    }
+
+    pub(super) async fn log_off(&self, peer: SocketAddr, logon: &Logon) -> Result<(), Status> {
+        self.node().update_logons(|draft| draft.delete(Kind::WebLogon, &record_name(&logon.cookie))).await?;
+        tracing::info!(target: "audit", from = %peer, who = logon.name, "an administrator has logged off in a browser");
+        Ok(())
+    }
+}
+
+impl CatalogNode {
+    /// The names of the administrators who are logged on in a browser.
+    pub(crate) fn browser_users(&self) -> Vec<String> {
+        Record::all(&self.applied(), Kind::WebLogon).filter_map(|logon| logon.parsed("user")).collect()
+    }
+
+    /// Ends all logons of one administrator.
+    pub(crate) async fn end_browser_logons(&self, user: &str) -> Result<(), Status> {
+        let end = |draft: &mut Draft| {
+            let mut logons = draft.all(Kind::WebLogon);
+            logons.retain(|logon| logon.text("user").is_some_and(|own| lease::case::same(own, user)));
+            for logon in logons {
+                draft.delete(Kind::WebLogon, &logon.name);
+            }
+        };
+        self.update_logons(end).await
+    }
+
+    async fn update_logons(&self, change: impl Fn(&mut Draft)) -> Result<(), Status> {
+        let prepare = |mut draft| {
+            change(&mut draft);
+            std::future::ready(Ok((draft, ())))
+        };
+        self.transact(rand::random(), prepare).await.map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_machine_that_guesses_waits_and_keeps_no_other_out() {
+        let (guesses, now, [eager, other]) =
+            (Guesses::default(), Instant::now(), [1, 2].map(|last| IpAddr::from([10, 0, 0, last])));
+        assert_eq!((0..50).filter(|_| guesses.admit(eager, now)).count(), GUESSES_MAX as usize);
+        for _ in 0..50 {
+            assert!(guesses.admit(other, now));
+            guesses.note_success(other);
+        }
+        assert!(guesses.admit(eager, now + GUESSES_COUNT_FOR));
+    }
+}
