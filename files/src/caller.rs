@@ -278,7 +278,7 @@ impl Caller<'_> {
         cost: Cost,
         work: impl FnOnce() -> storage::Result<T> + Send + 'static,
     ) -> storage::Result<T> {
-        self.run_erased(share, cost, erased::erase(work)).await.map(erased::restore)
+        self.run_erased(share, cost, erased::erase(work)).await.map(erased::downcast)
     }
 
     async fn run_erased(&mut self, share: &Share, cost: Cost, work: ErasedWork) -> storage::Result<ErasedValue> {

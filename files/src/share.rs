@@ -165,7 +165,7 @@ impl Share {
         cost: Cost,
         work: impl FnOnce() -> storage::Result<T> + Send + 'static,
     ) -> storage::Result<T> {
-        self.run_for(None, cost, erased::erase(work)).await.map(erased::restore)
+        self.run_for(None, cost, erased::erase(work)).await.map(erased::downcast)
     }
 
     /// Runs a session's work on the file system. The share's threads serve the sessions in turns.

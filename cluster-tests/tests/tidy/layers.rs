@@ -122,7 +122,7 @@ fn the_storage_makes_its_system_calls_in_one_module() {
 
 /// Without `#[boxed]`, each protocol compiles the method again, with everything that it awaits.
 #[test]
-fn the_file_service_compiles_its_async_methods_itself() {
+fn public_async_methods_of_the_file_service_are_boxed() {
     let mut methods = 0;
     let mut found = Vec::new();
     for source in sources().iter().filter(|source| source.path.starts_with("files/src/")) {

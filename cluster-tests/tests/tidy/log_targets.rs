@@ -8,10 +8,10 @@ fn each_event_of_the_daemon_names_its_target() {
     let mut events = 0;
     let mut found = Vec::new();
     for source in sources().iter().filter(|source| source.path.starts_with("node/daemon/src/")) {
-        for call in ["trace!(", "debug!(", "info!(", "warn!(", "error!("] {
+        for call in ["trace!(", "debug!(", "info!(", "warn!(", "error!(", "event!(", "span!("] {
             for arguments in source.text.split(call).skip(1).map(str::trim_start) {
                 events += 1;
-                if !arguments.starts_with("target:") {
+                if !arguments.starts_with("target:") || arguments.starts_with("target: \"tenure_") {
                     found.push(format!("{}: {call}{}", source.path, arguments.lines().next().unwrap_or_default()));
                 }
             }

@@ -15,7 +15,8 @@ use syn::{
 ///
 /// The method keeps its signature. It must not be generic, and its future must be `Send`. For a
 /// method `open`, backtraces show three functions: `open` awaits `open_boxed`, which boxes the
-/// future of `open_body`.
+/// future of `open_body`. The crate that uses the attribute must depend on `futures`.
+// Only our own crates use the attribute, so it stays out of the check of compatibility.
 #[doc(hidden)]
 #[proc_macro_attribute]
 pub fn boxed(_arguments: TokenStream, method: TokenStream) -> TokenStream {
@@ -25,6 +26,8 @@ pub fn boxed(_arguments: TokenStream, method: TokenStream) -> TokenStream {
         return error.into_compile_error().into();
     }
 
+    // A lint that the method expects is about its body.
+    let (expectations, attrs): (Vec<_>, Vec<_>) = attrs.into_iter().partition(|attribute| attribute.path().is_ident("expect"));
     let body_name = format_ident!("{}_body", sig.ident);
     let body_signature = Signature { ident: body_name.clone(), ..sig.clone() };
 
@@ -46,6 +49,7 @@ pub fn boxed(_arguments: TokenStream, method: TokenStream) -> TokenStream {
             ::std::boxed::Box::pin(Self::#body_name(#(#arguments),*))
         }
 
+        #(#expectations)*
         #body_signature #block
     };
     methods.into()

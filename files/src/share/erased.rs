@@ -1,4 +1,4 @@
-//! Storage work whose closure and result have lost their types.
+//! Type-erased storage work.
 //!
 //! The code that queues, times and awaits work is long. With erased types it is compiled once, and
 //! not for each of the many closures that the service runs.
@@ -13,6 +13,6 @@ pub(crate) fn erase<T: Send + 'static>(work: impl FnOnce() -> storage::Result<T>
 }
 
 /// Gives the result of erased work its type back. `T` must be the type that [`erase`] was called with.
-pub(crate) fn restore<T: 'static>(value: ErasedValue) -> T {
+pub(crate) fn downcast<T: 'static>(value: ErasedValue) -> T {
     *value.downcast().expect("erased work returns the type of its closure")
 }

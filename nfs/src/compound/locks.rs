@@ -117,9 +117,11 @@ impl Compound {
         // No program has a reserved lock yet, and perhaps none will claim it.
         Status::DELAY.when(!waits && matches!(holder, LockOwner::Nfs(holder) if is_stand_in(holder)))?;
         let length = if range.offset.saturating_add(range.length) == u64::MAX { u64::MAX } else { range.length };
+        // An SMB lock can have no bytes. Linux would show that as a lock up to the end of the file.
+        let length = length.max(1);
         self.out.u64(range.offset).u64(length).u32(if exclusive { 2 } else { 1 });
-        // The reply names no holder, because the table has only a hash of that name. The hash must
-        // not stand in for it: Linux 6.12 turns a name of more than 20 bytes into an I/O error.
+        // The holder's name stays empty. The table has only its hash, and that is too long: Linux 6.12
+        // reserves 20 bytes for the name, and reports an I/O error if the reply does not fit.
         self.out.u64(0).bytes(&[]);
         Err(Status::DENIED)
     }

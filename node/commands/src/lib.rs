@@ -2,7 +2,7 @@
 //!
 //! `catalog`, `consent`, `remote` and `value` are no commands: they hold what several commands share.
 
-// Only the program uses this crate, so its items are no promise to others.
+// Only the program uses this crate. `doc(hidden)` keeps it out of the check of compatibility.
 #![doc(hidden)]
 
 mod address;

@@ -36,7 +36,7 @@ use crate::user::User;
 use crate::watch::Watch;
 use crate::web::Web;
 
-// clap would print a doc comment of this enum as the description of the whole program.
+// This enum has no doc comment, because clap would print that as the program's description.
 #[derive(Debug, Subcommand)]
 pub enum Verb {
     /// Set this machine up as the first node of a new cluster, and print a token for the next one

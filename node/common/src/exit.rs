@@ -31,6 +31,7 @@ impl Failure {
 
 impl Failure {
     /// The same, with more to read.
+    #[must_use]
     pub fn with(self, more: &str) -> Failure {
         match self {
             Failure::Refused(why) => Failure::Refused(why + more),

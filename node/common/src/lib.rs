@@ -1,6 +1,6 @@
 //! What the daemon, the operator's commands and the lab have in common.
 
-// Only the program uses this crate, so its items are no promise to others.
+// Only the program uses this crate. `doc(hidden)` keeps it out of the check of compatibility.
 #![doc(hidden)]
 
 pub mod catalog_client;

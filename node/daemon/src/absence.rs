@@ -25,7 +25,7 @@ impl Absences {
             let answers = |peer| status.members.iter().any(|member| member.node == peer && member.reachable == Some(true));
             match (peer, since) {
                 (Some(peer), None) if answers(peer) => {
-                    tracing::info!(target: "tenure::serve::absence", %peer, "the leader reaches a member again")
+                    tracing::info!(target: "tenure::serve::absence", %peer, "the leader reaches a member again");
                 }
                 (None, None) => tracing::info!(target: "tenure::serve::absence", "the node knows a leader again"),
                 _ => {}

@@ -1,6 +1,6 @@
 //! `tenure serve`: one node, from its configuration to its end.
 
-// Only the program uses this crate, so its items are no promise to others.
+// Only the program uses this crate. `doc(hidden)` keeps it out of the check of compatibility.
 #![doc(hidden)]
 
 mod absence;

@@ -3,7 +3,8 @@
 //! The nodes keep their logs in the temporary folder. With under 3 % free there, they rightly call
 //! their cluster degraded.
 
-/// The margin above the nodes' limit of 3 % is for files that other tests have deleted meanwhile.
+/// Nodes report a full disk below 3 %. This limit is higher, because other tests may have freed
+/// space since a node measured it.
 const NEARLY_FULL_BELOW_PERCENT: u64 = 5;
 
 pub(crate) fn is_nearly_full() -> bool {
@@ -11,9 +12,9 @@ pub(crate) fn is_nearly_full() -> bool {
     disk.f_bavail * 100 < disk.f_blocks * NEARLY_FULL_BELOW_PERCENT
 }
 
-/// The output of `tenure status` or of the status page, with the summaries that it would have on a
-/// disk with room. On such a disk the text stays as it is.
-pub(crate) fn as_with_room(text: &str) -> String {
+/// If the disk is nearly full, removes that reason from each summary of the status in a text. A
+/// summary with no other reason becomes `Healthy`.
+pub(crate) fn without_full_disk(text: &str) -> String {
     let mut text = text.to_owned();
     if !is_nearly_full() {
         return text;

@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
-use crate::common::disk::{as_with_room, is_nearly_full};
+use crate::common::disk::{is_nearly_full, without_full_disk};
 use crate::common::{Nodes, err, out};
 
 /// How long the page has to refresh itself, in milliseconds.
@@ -71,10 +71,13 @@ fn a_browser_shows_the_page_and_has_nothing_to_complain_of() {
     let picture = std::env::temp_dir().join("tenure-status.png");
     let profile = nodes.folder.path().join("profile");
     let browse = |what: &str| browse(&profile, "1100,1500", what, &format!("http://{page}/"));
-    let shown = as_with_room(&browse("--dump-dom"));
+    let shown = without_full_disk(&browse("--dump-dom"));
     assert!(shown.contains("Healthy: n1 leads") && shown.contains(">n1</td>"), "{shown}");
-    let has_mood = |mood: &str| shown.contains(&format!("<p id=\"summary\" class=\"{mood}\">"));
-    assert!(has_mood("warning") || (is_nearly_full() && has_mood("bad")), "one node alone survives no failure: {shown}");
+    let summary_has_class = |class: &str| shown.contains(&format!("<p id=\"summary\" class=\"{class}\">"));
+    assert!(
+        summary_has_class("warning") || (is_nearly_full() && summary_has_class("bad")),
+        "one node alone survives no failure: {shown}"
+    );
     // The script has asked for the page again by now, and was answered.
     assert!(shown.contains("id=\"silent\" class=\"bad\" role=\"status\" hidden"), "{shown}");
     browse(&format!("--screenshot={}", picture.display()));

@@ -1,13 +1,13 @@
 //! Forming, membership, handing over and refusing to serve, with real processes.
 
-use crate::common::disk::as_with_room;
+use crate::common::disk::without_full_disk;
 use crate::common::{Nodes, err, out, signal, until};
 
 #[test]
 fn three_nodes_form_themselves_and_say_how_they_are() {
     let nodes = Nodes::formed(3);
     let status = nodes.status_when("a healthy cluster", |status| {
-        status["summary"].as_str().is_some_and(|summary| as_with_room(summary).starts_with("Healthy: "))
+        status["summary"].as_str().is_some_and(|summary| without_full_disk(summary).starts_with("Healthy: "))
     });
     assert_eq!(status["survives_failures"], 1);
     assert_eq!(status["members"].as_array().map(Vec::len), Some(3));

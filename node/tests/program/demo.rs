@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Stdio};
 
-use crate::common::disk::as_with_room;
+use crate::common::disk::without_full_disk;
 use crate::common::{err, out, processes_naming, signal, tenure, until};
 
 /// A temporary folder of its own for the demonstration, so that what it leaves behind is seen.
@@ -107,13 +107,12 @@ fn a_kept_cluster_can_be_talked_to_and_stopped_as_printed() {
     };
     let status = until("a healthy cluster", || {
         let output = crate::common::run(&["status", "--endpoint", endpoints]);
-        Some(as_with_room(&out(&output))).filter(|status| status.starts_with("Healthy: n"))
+        Some(without_full_disk(&out(&output))).filter(|status| status.starts_with("Healthy: n"))
     });
     assert!(status.contains("survives 1 failure"), "{status}");
     let leases = ask(&["lease", "list"]);
     assert!(leases.contains("report.docx") && leases.contains("RH"), "{leases}");
-    let hashes: serde_json::Value = serde_json::from_str(&ask(&["state", "hash", "-o", "json"])).expect("JSON");
-    assert_eq!(hashes["equal"], true);
+    until("equal tables", || crate::common::run(&["state", "hash", "--endpoint", endpoints]).status.success().then_some(()));
 
     let shell = |line: &str| {
         let status = std::process::Command::new("sh").args(["-c", line]).status().expect("a shell");

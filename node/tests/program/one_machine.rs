@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::common::disk::{as_with_room, is_nearly_full};
+use crate::common::disk::{is_nearly_full, without_full_disk};
 use crate::common::shell::{Shell, commands, running};
 use crate::common::until;
 
@@ -17,20 +17,25 @@ fn the_quick_start_does_what_it_says() {
     let [.., high, low] = std::process::id().to_be_bytes();
     let script = commands(&document).replace("127.0.0.1", &format!("127.77.{high}.{low}"));
     let doctor = "tenure doctor --tls operator";
-    let passes = if is_nearly_full() {
+    let doctor_check = if is_nearly_full() {
         // The command then fails because of the disk. It must find nothing else that is bad.
         format!("{doctor} | grep -v 'disk space' >found; grep -q certificate found && ! grep -q BAD found")
     } else {
         format!("{doctor} >found")
     };
     // `doctor` gives a node one second to answer, which can be too short while other tests run.
-    let script = script.replace(doctor, &format!("until {passes}; do sleep 1; done; cat found"));
+    let script = script.replace(doctor, &format!("until {doctor_check}; do sleep 1; done; cat found"));
+    // The same holds for `status`, so its loops go on until the report is complete.
+    let script = script.replace("until tenure status", "until complete_status");
+    let script = format!(
+        "complete_status() {{ tenure status \"$@\" >report && ! grep -qE 'no (answer here|full report)' report && cat report; }}\n{script}"
+    );
     let folder = tempfile::tempdir().expect("a folder");
     let mut shell = Shell::start(folder.path(), &script);
     let well = shell.succeeds(LIMIT);
 
     let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).unwrap_or_default();
-    let out = as_with_room(&read("out"));
+    let out = without_full_disk(&read("out"));
     let err = read("err");
     let logs = || (1..=3).map(|node| read(&format!("tenure-quick-start/n{node}.log"))).collect::<String>();
     assert!(well, "it failed, or took longer than {LIMIT:?}\n{out}\n{err}\n{}", logs());

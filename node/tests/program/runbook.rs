@@ -6,7 +6,7 @@ use std::io::{Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::common::disk::as_with_room;
+use crate::common::disk::without_full_disk;
 use crate::common::shell::{Shell, commands};
 use crate::common::{Nodes, err, until};
 use lease::{CreateGuid, DurableRequest};
@@ -153,7 +153,7 @@ fn what_one_node_has_begins_a_new_cluster() {
     nodes.kill(3);
     let _service = carry_out(&nodes, &desk, 3, &format!("tenure cert init{rest}"));
     let said = said(&desk);
-    assert!(as_with_room(&said).contains("Healthy: n3 leads") && said.contains("1 lease on 1 file"), "{said}");
+    assert!(without_full_disk(&said).contains("Healthy: n3 leads") && said.contains("1 lease on 1 file"), "{said}");
     assert!(said.contains("waiting ") && said.contains("SMB servers of the old cluster"), "it says why it waits: {said}");
     nodes.operator = Some(desk.join("operator-2"));
     let left = nodes.operate(&["lease", "list"]);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use crate::common::disk::as_with_room;
+use crate::common::disk::without_full_disk;
 use crate::common::{Nodes, err, out, until};
 use lease::{Access, Caching, ClientGuid, ConnectionId, FileId, FileKey, LeaseKey, LeaseRequest, Open, ServerId, Share, VolumeId};
 use rpc::client::{Notices, PendingOpen, Server, ServerOptions};
@@ -80,7 +80,7 @@ fn the_page_and_the_commands_show_what_is_held_and_who_waits() {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let (server, _notices, _waiting) = runtime.block_on(fight(&nodes));
     let page = until("a break on the page of a healthy cluster", || {
-        let page = as_with_room(&ask(&pages[&2], "GET /").1);
+        let page = without_full_disk(&ask(&pages[&2], "GET /").1);
         (page.contains("RWH → R") && page.contains("Healthy: ")).then_some(page)
     });
     for part in
@@ -163,8 +163,9 @@ fn a_drained_node_serves_nobody_until_it_is_resumed() {
     assert_eq!(ask(&pages[&node], "GET /livez").0, 200);
     nodes.operate(&["leader", "transfer", "--to", &name]);
     until("another leader", || (nodes.leader() != node).then_some(()));
-    let all = nodes.operate(&["status", "--expect-voters", "3"]);
-    assert_eq!(all.status.code(), Some(0), "it still votes: {}", err(&all));
+    until("the drained node to count as a voter", || {
+        nodes.operate(&["status", "--expect-voters", "3"]).status.success().then_some(())
+    });
     assert_eq!(nodes.operate(&["status", "--expect-voters", "4"]).status.code(), Some(1));
     assert_eq!(nodes.ask(&["node", "resume", &name])["change"], "resumed");
     until("readiness", || (ask(&pages[&node], "GET /readyz").0 == 200).then_some(()));

@@ -36,7 +36,7 @@ async fn a_deletion_is_owed_until_the_server_says_that_it_is_done() {
 
     // Another node says all of it again, and the SDK does not.
     server.report_deleted(file(1)).await.expect("noted");
-    server.move_to(&cluster.address(n(2))).await.expect("moved");
+    cluster.attach(&server, n(2)).await;
     let session = server.start_session(client(1), connection(2)).await.expect("a session");
     let again = Open { session, ..marked(1) };
     server.open(again).await.expect("there is no such file any more, and this is another");

@@ -126,10 +126,10 @@ async fn requests_on_their_way_are_answered_once_each_though_leaders_die() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_is_attached_again_at_once_after_its_node_ended() {
+async fn a_server_attaches_again_without_waiting_for_a_renewal() {
     let mut cluster = Cluster::form(3).await;
     let follower = cluster.follower().await;
-    // The next renewal is too far away to tell the server that its node has gone.
+    // No renewal is due during this test, so only the closed connection can reveal the loss.
     let renews_seldom = |options: &mut ServerOptions| {
         options.renew_every = PATIENCE * 2;
         options.ttl = PATIENCE * 6;

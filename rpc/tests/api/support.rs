@@ -145,7 +145,9 @@ impl Cluster {
         // On a busy machine a node may be too slow for the server, which then takes the next.
         within("the attachment that the test needs", async {
             while server.attached_to().is_none_or(|attached| attached.node != node) {
-                server.move_to(&self.address(node)).await.ok();
+                if server.move_to(&self.address(node)).await.is_ok() {
+                    assert_eq!(server.attached_to().map(|attached| attached.node), Some(node));
+                }
             }
         })
         .await;
@@ -168,6 +170,7 @@ pub(crate) async fn start_at(address: &str, node: NodeId, configure: fn(&mut Con
     config.election_timeout_max = Duration::from_secs(1);
     configure(&mut config);
     let mut peers = PeerOptions::new(CLUSTER, node);
+    // The daemon does the same. The default is too short for a busy machine.
     peers.connect_timeout = config.election_timeout_min;
     let transport = Arc::new(PeerTransport::new(peers));
     let coordinator = Coordinator::start(config, Store::in_memory(CLUSTER), transport).await.expect("a new node starts");

@@ -93,9 +93,9 @@ async fn work(caller: Arc<Caller>, client: u64, session: u64, book: Book, stop: 
             done.left_open += 1;
             continue;
         }
-        // On a slow machine each close would beat the acknowledgement. So a client with write
-        // caching waits for one, until the test has seen enough breaks. There are more clients than
-        // files, so one client is always free to cause the break.
+        // On a slow machine, clients close before they acknowledge a break. So a client with write
+        // caching keeps its file open until any client has acknowledged one. There are more clients
+        // than files, so one client is always free to cause that break.
         if bits & WRITE != 0 && breaks_before < BREAKS {
             book.acknowledged.subscribe().wait_for(|breaks| *breaks > breaks_before).await?;
         }
@@ -195,7 +195,12 @@ async fn a_client_that_repeats_is_granted_once_while_nodes_die() -> Result<()> {
     }
     // Were the files not fought for, the test would say nothing.
     let mut acknowledged = book.acknowledged.subscribe();
-    timeout(FIGHT_LIMIT, acknowledged.wait_for(|breaks| *breaks >= BREAKS)).await.context("too few breaks")??;
+    tokio::select! {
+        enough = timeout(FIGHT_LIMIT, acknowledged.wait_for(|breaks| *breaks >= BREAKS)) => drop(enough.context("too few breaks")??),
+        // A task ends this early only with an error.
+        Some(failed) = workers.join_next() => drop(failed??),
+        Some(failed) = holders.join_next() => failed??,
+    }
     stop.store(true, Ordering::Relaxed);
     let mut done = Vec::new();
     while let Some(worker) = workers.join_next().await {

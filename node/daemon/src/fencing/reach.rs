@@ -183,7 +183,7 @@ impl FenceNode {
                     "this node cannot reach Ceph at {daemon}, and the others can, so the node has asked for its fence"
                 )),
                 Err(problem) => {
-                    tracing::debug!(target: "tenure::serve::fencing::reach", problem, "the node's request for its fence may not be in the log")
+                    tracing::debug!(target: "tenure::serve::fencing::reach", problem, "the node's request for its fence may not be in the log");
                 }
             }
         }

@@ -59,7 +59,7 @@ impl FenceNode {
                         );
                     }
                     Err(problem) => {
-                        tracing::debug!(target: "tenure::serve::fencing::stalled", problem, "the node's request for its fence may not be in the log")
+                        tracing::debug!(target: "tenure::serve::fencing::stalled", problem, "the node's request for its fence may not be in the log");
                     }
                 }
                 unread = Unread::default();
