@@ -3,23 +3,27 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
+use serde_json::Value;
+
 use super::tree::{none, root};
 
-/// The sets of features with which cargo compiles each package of a selection. A package that
-/// build scripts or macros use too can have two sets.
-fn features(selection: &[&str]) -> BTreeMap<String, BTreeSet<String>> {
+/// The sets of features with which a cargo command compiles each package. A package that build
+/// scripts or macros use too can have two sets.
+fn features(command: &[&str]) -> BTreeMap<String, BTreeSet<String>> {
+    // Only the unstable unit graph has the real sets: `cargo tree` mixes up those of build scripts
+    // with those of the program. With this flag, cargo compiles nothing.
     let output = Command::new(env!("CARGO"))
-        .args(["tree", "--locked", "--offline", "--prefix", "none", "--format", "{p}|{f}"])
-        .args(selection)
+        .args(command)
+        .args(["--locked", "--offline", "--unit-graph", "-Zunstable-options"])
+        .env("RUSTC_BOOTSTRAP", "1")
         .current_dir(root())
         .output()
         .expect("cargo runs");
-    assert!(output.status.success(), "cargo tree: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(output.status.success(), "cargo {command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    let graph: Value = serde_json::from_slice(&output.stdout).expect("cargo prints JSON");
     let mut found = BTreeMap::<String, BTreeSet<String>>::new();
-    for line in String::from_utf8_lossy(&output.stdout).lines() {
-        if let Some((package, features)) = line.trim_end_matches(" (*)").split_once('|') {
-            found.entry(package.to_owned()).or_default().insert(features.to_owned());
-        }
+    for unit in graph["units"].as_array().expect("a list of units") {
+        found.entry(unit["pkg_id"].to_string()).or_default().insert(unit["features"].to_string());
     }
     found
 }
@@ -27,8 +31,8 @@ fn features(selection: &[&str]) -> BTreeMap<String, BTreeSet<String>> {
 /// Other features would also make `cargo test --workspace` compile a library again after `cargo run`.
 #[test]
 fn tests_run_the_program_that_users_build() {
-    let built = features(&["--package", "tenure", "--edges", "normal,build"]);
-    let tested = features(&["--workspace", "--edges", "normal,build,dev"]);
+    let built = features(&["build"]);
+    let tested = features(&["test", "--workspace"]);
     assert!(built.len() > 200, "cargo lists the packages: {}", built.len());
     let mut found = Vec::new();
     for (package, sets) in &built {

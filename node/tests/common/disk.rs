@@ -27,3 +27,9 @@ pub(crate) fn without_full_disk(text: &str) -> String {
     }
     text.replace("Degraded: ", "Healthy: ")
 }
+
+/// True if the disk is nearly full, and a table of findings, as of `tenure doctor`, calls only that BAD.
+pub(crate) fn is_only_fault_in(findings: &str) -> bool {
+    let faults: Vec<&str> = findings.lines().filter(|line| line.starts_with("BAD")).collect();
+    is_nearly_full() && !faults.is_empty() && faults.iter().all(|fault| fault.contains("disk space"))
+}
