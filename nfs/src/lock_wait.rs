@@ -2,6 +2,10 @@
 //!
 //! The node queues such a lock in the table under a stand-in owner, so that waiters of both protocols get a lock in turn. The stand-in holds
 //! the lock until the client asks again, or for [`CLAIM_WITHIN`]. The program may have stopped waiting, and the client does not say so.
+//!
+//! Linux 6.12 takes a new owner for each try of a program, so a program that waits with a timeout
+//! fills the queue with abandoned waits. If each held the lock in turn, nobody would ever get it.
+//! So the node offers a lock to all owners of the client, if its waiter ignores the first callback.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -50,8 +54,12 @@ struct Wait {
     stand_in: NfsOwner,
     open: OpenKey,
     is_granted: bool,
+    /// Any owner of the client may claim the granted lock.
+    is_offered: bool,
     asked: Instant,
     cancel: CancellationToken,
+    /// Takes the wait out of the table's queue. Unlike after `cancel`, the node then calls the owner back.
+    dequeue: CancellationToken,
     /// Its task has ended.
     ended: CancellationToken,
 }
@@ -65,14 +73,43 @@ pub(crate) struct Waits {
 }
 
 impl Waits {
-    /// Notes that the client asks for a lock. Returns its stand-in, if that has the lock. The caller has to pass it on or unlock it then.
+    /// Notes that the client asks for a lock. Returns a stand-in that has the lock for this owner. The caller has to pass it on or unlock it then.
     pub(crate) fn claim(&mut self, key: &WaitKey) -> Option<NfsOwner> {
-        let wait = self.by_lock.get_mut(key)?;
-        wait.asked = Instant::now();
-        let claimed = wait.is_granted.then(|| self.by_lock.remove(key))??;
+        let mut is_granted = false;
+        if let Some(own) = self.by_lock.get_mut(key) {
+            own.asked = Instant::now();
+            is_granted = own.is_granted;
+        }
+        let claimed_key = if is_granted { key.clone() } else { self.find_offer(key)? };
+        let claimed = self.by_lock.remove(&claimed_key)?;
+        // An owner that takes an offer no longer needs its own place in the queue.
+        self.cancel(key);
         claimed.cancel.cancel();
         self.claimed.insert(claimed.stand_in);
         Some(claimed.stand_in)
+    }
+
+    /// The key of another owner's wait for the same lock, if that lock is on offer.
+    fn find_offer(&self, (file, _, offset, length, exclusive): &WaitKey) -> Option<WaitKey> {
+        let mut offers = self.by_lock.iter().filter(|(_, wait)| wait.is_offered).map(|(key, _)| key);
+        offers.find(|offer| **offer == (file.clone(), offer.1, *offset, *length, *exclusive)).cloned()
+    }
+
+    /// Offers the lock of this stand-in to all owners of the client.
+    ///
+    /// The client's other waits for those bytes may be abandoned too. So they leave the queue, and
+    /// their owners get a callback. Only the owners that still wait ask again.
+    fn offer(&mut self, key: &WaitKey, stand_in: NfsOwner) {
+        match self.by_lock.get_mut(key) {
+            Some(wait) if wait.stand_in == stand_in && !wait.is_offered => wait.is_offered = true,
+            _ => return,
+        }
+        let (file, _, offset, length, _) = key;
+        for ((other_file, _, other_offset, other_length, _), other) in &self.by_lock {
+            if other_file == file && *other_offset < offset + length && *offset < other_offset + other_length {
+                other.dequeue.cancel();
+            }
+        }
     }
 
     pub(crate) fn cancel(&self, key: &WaitKey) {
@@ -133,10 +170,21 @@ impl Life {
         }
         let (stand_in, cancel) = (client.owner(rand::random::<u64>() | STAND_IN), client.has_left.child_token());
         let (open, ended, asked) = (refused.open.clone(), CancellationToken::new(), Instant::now());
-        waits.insert(key.clone(), Wait { stand_in, open, is_granted: false, asked, cancel: cancel.clone(), ended: ended.clone() });
+        let dequeue = cancel.child_token();
+        let wait = Wait {
+            stand_in,
+            open,
+            is_granted: false,
+            is_offered: false,
+            asked,
+            cancel: cancel.clone(),
+            dequeue: dequeue.clone(),
+            ended: ended.clone(),
+        };
+        waits.insert(key.clone(), wait);
         let (life, client, ended) = (Arc::clone(self), Arc::clone(client), ended.drop_guard());
         tokio::spawn(self.ended.clone().run_until_cancelled_owned(async move {
-            life.see_through(&client, (key, refused), (stand_in, cancel)).await;
+            life.see_through(&client, (key, refused), (stand_in, cancel), dequeue).await;
             drop((ended, charged));
         }));
     }
@@ -146,8 +194,9 @@ impl Life {
         client: &Arc<Client>,
         (key, refused): (WaitKey, Refused),
         (stand_in, cancel): (NfsOwner, CancellationToken),
+        dequeue: CancellationToken,
     ) {
-        let queued = self.queue(client, &refused, (stand_in, &cancel)).await;
+        let queued = self.queue(client, &refused, (stand_in, &dequeue)).await;
         if let Some(wait) = client.waits.lock().by_lock.get_mut(&key).filter(|wait| wait.stand_in == stand_in) {
             wait.is_granted = queued == Ok(true);
         }
@@ -159,6 +208,7 @@ impl Life {
                 for _ in (0..CALLS).take_while(|_| !cancel.is_cancelled()) {
                     tell().await;
                     cancel.run_until_cancelled(sleep(CLAIM_WITHIN / CALLS)).await;
+                    client.waits.lock().offer(&key, stand_in);
                 }
             };
             let expire = async {
@@ -171,7 +221,7 @@ impl Life {
         }
         if queued.is_err() {
             // The client learns the cause when it asks again.
-            cancel.run_until_cancelled(sleep(POLL_EVERY * 10)).await;
+            dequeue.run_until_cancelled(sleep(POLL_EVERY * 10)).await;
         }
         self.end_wait(client, &key, stand_in).await;
         if !cancel.is_cancelled() {

@@ -16,6 +16,14 @@ from harness.machines import NODES, V4, holders
 LOCK_NOT_GRANTED = 0xC0000055
 # Without a delegation, Linux would keep what it has cached for an hour.
 CACHED = "vers=4.2,actimeo=3600"
+# A signal interrupts this program's wait five times a second. Linux 6.12 then asks as a new owner.
+INTERRUPTED_WAITER = """import fcntl, os, signal, sys
+file = os.open(sys.argv[1], os.O_RDWR)
+signal.signal(signal.SIGALRM, lambda *_: None)
+signal.setitimer(signal.ITIMER_REAL, 0.2, 0.2)
+fcntl.lockf(file, fcntl.LOCK_EX)
+signal.setitimer(signal.ITIMER_REAL, 0)
+"""
 
 
 def requests(linux: Linux, point: Path, *names: str) -> int:
@@ -113,6 +121,17 @@ def check_delegations_and_lock_callbacks() -> None:
             # Linux would ask again after 30 s.
             waiting.result(10)
 
+    def abandoned_waits_keep_nobody_from_a_lock() -> None:
+        (host / "retried").touch()
+        with cluster.connect(away, "data").open("retried") as file, ThreadPoolExecutor() as threads:
+            file.lock(True)
+            before = requests(linux, point, "LOCK")
+            waiting = [threads.submit(linux.run, f"timeout 40 python3 -c '{INTERRUPTED_WAITER}' {at}/retried", 0, 60) for at in (point, other)]
+            until("the queue is full of abandoned waits", lambda: requests(linux, point, "LOCK") > before + 30)
+            file.lock(False)
+            for program in waiting:
+                program.result()
+
     def delegations_outlive_their_node() -> None:
         descriptor, (node,) = cached("lasting"), holders(V4)
         with cluster.fault("kill", node):
@@ -128,6 +147,7 @@ def check_delegations_and_lock_callbacks() -> None:
         with booted() as linux:
             point, other = linux.mount(f"{V4}:/data", CACHED), linux.mount(f"10.0.0.{away}:/data", CACHED)
             each(writers_of_both_protocols_recall, a_holder_writes_at_each_close_and_hands_in_its_locks, a_stat_of_another_client_gets_the_unsent_writes, changes_of_names_and_modes_recall, a_share_can_do_without)
+            each(abandoned_waits_keep_nobody_from_a_lock)
             each(leaving_a_group_recalls, a_holder_sees_its_own_changes, waiters_get_a_lock_in_turn, a_waiter_is_called_when_an_smb_client_unlocks, delegations_outlive_their_node)
             cached("abandoned")
             linux.call(os.statvfs, point)

@@ -23,7 +23,9 @@ echo 1 >/proc/sys/fs/protected_hardlinks
 mount -t nfsd nfsd /proc/fs/nfsd; mount -t tmpfs none /var/lib/nfs; mkdir /var/lib/nfs/v4recovery /run/peer; touch /var/lib/nfs/etab
 mount -t tmpfs none /run/peer; touch /run/nfs.conf; mount --bind /run/nfs.conf /etc/nfs.conf
 exportfs -i -o rw,fsid=0,no_root_squash,no_subtree_check 127.0.0.1:/run/peer
-rpc.mountd -N 2 -N 3 >/dev/null 2>&1; rpc.nfsd -N 3 -G 10 4; echo Y >/proc/fs/nfsd/v4_end_grace
+rpc.mountd -N 2 -N 3 >/dev/null 2>&1; rpc.nfsd -N 3 -G 10 4
+# Linux 6.12 can refuse to end the grace period early. The first open then waits for its 10 s.
+echo Y >/proc/fs/nfsd/v4_end_grace || true
 """
 
 
