@@ -70,7 +70,7 @@ const ALIASES: [(&str, &str); 24] = [
     ("smb::wire", "smb_wire::wire"),
 ];
 
-/// The filter with further parts for its [`ALIASES`]. Of two parts for one target the later counts, so those that the operator wrote come last.
+/// The filter with further parts for its `ALIASES`. Of two parts for one target the later counts, so those that the operator wrote come last.
 pub fn with_aliases(filter: &str) -> String {
     let mut parts: Vec<(&str, &str)> =
         filter.split(',').map(|part| part.split_at(part.find(['=', '[']).unwrap_or(part.len()))).collect();

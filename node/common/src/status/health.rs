@@ -1,4 +1,4 @@
-//! Decides a cluster's health. [`judge`] is the one source for `status`, `doctor`, `upgrade check`,
+//! Decides a cluster's health. `judge` is the one source for `status`, `doctor`, `upgrade check`,
 //! the pages, the probe `/healthz` and the alert `TenureDegraded`.
 
 mod cluster;
