@@ -289,7 +289,7 @@ async fn settle(
         .with_reader(target.reader.clone());
     (open.lease, open.linked, open.create_guid) = (opened.lease.map(|lease| lease.key), target.linked, wanted.create_guid());
     (open.is_posix, open.seal) = (wanted.is_of_nfs(), seal);
-    open.has_marked_file = made && wanted.gets_mark() && open.kind() == Kind::File;
+    open.has_marked_file = made && wanted.gets_mark() && caller.waiter.linux_client().is_some() && open.kind() == Kind::File;
     let lets_enter = wanted.share_access.contains(ShareAccess::WRITE) && !rights.granted.contains(AccessMask::DELETE);
     open.guards_folder = open.kind() == Kind::Directory && !lets_enter;
     if opened.durable.is_some() {

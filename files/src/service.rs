@@ -13,6 +13,7 @@ mod notices;
 mod own_node;
 mod promises;
 mod sessions;
+mod stranded;
 
 use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

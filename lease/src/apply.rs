@@ -20,6 +20,7 @@ mod demand;
 mod doubt;
 mod evict;
 mod expire;
+mod failover;
 mod fence;
 mod firm;
 mod free;
@@ -45,13 +46,16 @@ mod readdress;
 mod reclaim;
 mod reconnect;
 mod release;
+mod repeated_lock;
 mod replay;
 mod request;
 mod resume;
+mod rivals;
 mod server;
 mod session;
 mod settle;
 mod sharing;
+mod stranded;
 mod streams;
 mod timeout;
 mod undeliverable;
@@ -85,11 +89,20 @@ struct Step<'a> {
     claims: VecDeque<parent::Claim>,
     /// Sessions of which their own servers have said that they end: no open of theirs is used any more.
     given_up: BTreeSet<SessionId>,
+    /// The ticket of the parked request that the table is trying again.
+    retried_ticket: Option<u64>,
 }
 
 impl Step<'_> {
     fn new(state: &mut State) -> Step<'_> {
-        Step { state, effects: Vec::new(), wake: BTreeSet::new(), claims: VecDeque::new(), given_up: BTreeSet::new() }
+        Step {
+            state,
+            effects: Vec::new(),
+            wake: BTreeSet::new(),
+            claims: VecDeque::new(),
+            given_up: BTreeSet::new(),
+            retried_ticket: None,
+        }
     }
 }
 
@@ -113,7 +126,8 @@ impl State {
             (Some(request), Action::Intent(command)) => step.request(request, Decoded::Intent(command)),
             (Some(request), Action::Nfs(command)) => step.request(request, Decoded::Nfs(command)),
             (Some(request), Action::Early(command)) => step.request(request, Decoded::Early(command)),
-            (None, Action::Intent(_) | Action::Nfs(_) | Action::Early(_)) => (),
+            (Some(request), Action::Failover(command)) => step.request(request, Decoded::Failover(*command)),
+            (None, Action::Intent(_) | Action::Nfs(_) | Action::Early(_) | Action::Failover(_)) => (),
         }
         let effects = step.effects;
         self.contain_violations(effects)
@@ -158,6 +172,7 @@ impl Step<'_> {
             Decoded::Intent(command) => self.carry_out_intent(id, command),
             Decoded::Nfs(command) => Some(self.carry_out_nfs(id, command)),
             Decoded::Early(command) => Some(self.carry_out_early(id, command)),
+            Decoded::Failover(command) => Some(self.carry_out_failover(id, command)),
             Decoded::Plain(command) => self.carry_out_plain(id, command),
         }
     }
@@ -186,7 +201,7 @@ impl Step<'_> {
                 Some(self.start_session(id, (*client, *connection), user.as_ref(), *previous, *chosen))
             }
             Command::EndSession { session } => Some(self.end_session(id, *session)),
-            Command::Disconnect { connection } => Some(Ok(self.disconnect(id, *connection))),
+            Command::Disconnect { connection } => Some(Ok(self.disconnect(id, *connection, handle::Loss::Connection))),
             Command::Open(_) => unreachable!("an open is decoded with its features"),
             Command::Reconnect(asked) => self.reconnect(id, asked),
             Command::MakeResilient { session, open, timeout } => Some(self.make_resilient(id, *session, *open, *timeout)),

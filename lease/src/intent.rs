@@ -12,8 +12,9 @@ pub(crate) use record::IntentRecord;
 
 use crate::command::{Command, Entry, ForeignAccess, Operation, Request};
 use crate::custody::{EarlyCommand, Folder};
+use crate::failover::FailoverCommand;
 use crate::id::{FileId, FileKey, OpenId, Sequence, SessionId};
-use crate::levels::{DELEGATIONS_SINCE, FIRM_CUSTODY_SINCE, INTENTS_SINCE};
+use crate::levels::{DELEGATIONS_SINCE, FIRM_CUSTODY_SINCE, INTENTS_SINCE, STRANDED_OPENS_SINCE};
 use crate::nfs::{NfsCommand, NfsRequest};
 use crate::time::LogTime;
 
@@ -30,6 +31,9 @@ pub enum Action {
     /// A request about early answers, from rule level 22.
     #[doc(hidden)]
     Early(EarlyCommand),
+    /// A request about stranded opens, from rule level 27.
+    #[doc(hidden)]
+    Failover(FailoverCommand),
 }
 
 /// One entry of the log, for [`State::apply_action`](crate::State::apply_action). It is an [`Entry`] that can carry any [`Action`].
@@ -144,6 +148,7 @@ impl Action {
             Action::Intent(IntentCommand::Intend(intent)) => intent.rule_level(),
             Action::Intent(_) => INTENTS_SINCE,
             Action::Nfs(_) => DELEGATIONS_SINCE,
+            Action::Early(EarlyCommand::BorrowForClient { .. }) | Action::Failover(_) => STRANDED_OPENS_SINCE,
             Action::Early(_) => FIRM_CUSTODY_SINCE,
         }
     }
@@ -180,7 +185,7 @@ impl ActionEntry {
     pub fn into_entry(self) -> Result<Entry, Box<ActionEntry>> {
         match self.action {
             Action::Command(command) => Ok(Entry { at: self.at, request: self.request, command }),
-            Action::Intent(_) | Action::Nfs(_) | Action::Early(_) => Err(Box::new(self)),
+            Action::Intent(_) | Action::Nfs(_) | Action::Early(_) | Action::Failover(_) => Err(Box::new(self)),
         }
     }
 }
@@ -298,6 +303,7 @@ impl fmt::Display for Action {
             Action::Command(command) => command.fmt(f),
             Action::Nfs(command) => command.fmt(f),
             Action::Early(command) => command.fmt(f),
+            Action::Failover(command) => command.fmt(f),
             Action::Intent(IntentCommand::Accept) => f.write_str("accept intents"),
             Action::Intent(IntentCommand::Intend(intent)) => write!(f, "intend to {intent}"),
             Action::Intent(IntentCommand::Settle { intent, settlement }) => write!(f, "settle {intent} as {settlement:?}"),

@@ -32,7 +32,8 @@
 /// | 24 | a kept open that its returning client does not reconnect soon gives way; SMB opens can follow POSIX; every node serves reparse points |
 /// | 25 | no rule of the table: the nodes serve NFS with Kerberos |
 /// | 26 | no rule of the table: the nodes refuse disabled users, and serve `tenure web` |
-pub const RULE_LEVEL: u32 = 26;
+/// | 27 | the opens of SMB clients outlast a drain or the loss of their server, with their locks and leases |
+pub const RULE_LEVEL: u32 = 27;
 
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
@@ -129,3 +130,7 @@ pub const DISABLED_USERS_SINCE: u32 = 26;
 /// From this rule level on every node answers the calls of `management.proto`.
 #[doc(hidden)]
 pub const MANAGEMENT_SINCE: u32 = 26;
+/// From this rule level on the table knows [`FailoverCommand`](crate::FailoverCommand), and keeps
+/// stranded opens.
+#[doc(hidden)]
+pub const STRANDED_OPENS_SINCE: u32 = 27;

@@ -7,6 +7,7 @@ mod catalog;
 mod command;
 mod custody;
 mod effect;
+mod failover;
 mod fencing;
 pub mod fields;
 mod free;
@@ -39,6 +40,8 @@ pub use custody::{
 pub use custody::{EarlyCommand, EarlyNames, SEALED_ID_BITS, Seal};
 pub use effect::{Break, Effect, OplockBreak, Recall, Route};
 #[doc(hidden)]
+pub use failover::FailoverCommand;
+#[doc(hidden)]
 pub use fencing::{
     FenceOrder, FencePhase, Fencing, MOUNT_BYTES_MAX, MOUNTS_MAX, OPENS_PER_ORDER_MAX, Quarantine, Writes, WrittenOpen,
 };
@@ -52,7 +55,7 @@ pub use intent::{Action, ActionEntry, Intent, IntentCommand, NameChange, NewName
 pub use levels::{
     BUNDLES_SINCE, DISABLED_USERS_SINCE, EXPORT_RULES_SINCE, FIRM_CUSTODY_SINCE, MANAGEMENT_SINCE, MEMBERSHIP_SINCE, MODES_SINCE,
     NFS_KERBEROS_SINCE, OUTAGES_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE,
-    TABLE_BUDGET_SINCE, UNIX_FILES_SINCE,
+    STRANDED_OPENS_SINCE, TABLE_BUDGET_SINCE, UNIX_FILES_SINCE,
 };
 pub use levels::{
     CATALOG_SINCE, CUSTODY_SINCE, DELEGATIONS_SINCE, FAILOVER_SINCE, FENCING_SINCE, FREE_USE_SINCE, INTENTS_SINCE, LASTING_SINCE,
@@ -68,7 +71,7 @@ pub use settings::{Settings, ShareSettings};
 #[doc(hidden)]
 pub use state::left_writes::LeftWrites;
 #[doc(hidden)]
-pub use state::{LOCK_BYTES, OPEN_BYTES};
+pub use state::{LOCK_BYTES, OPEN_BYTES, OldHandle};
 pub use time::LogTime;
 #[doc(hidden)]
 pub use vocabulary::{OPTION_MAY_BE_ABANDONED, OPTION_POSIX};

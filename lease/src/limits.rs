@@ -132,3 +132,13 @@ impl LockLimits {
 
 /// A connected client has this long to reconnect a kept open that is in another request's way.
 pub(crate) const RECONNECT_AWAITED: Duration = Duration::from_secs(2);
+/// How long the table keeps a stranded open of an absent Linux client, if no other client needs the
+/// file. Without an address pool, Linux needs three minutes to notice a silent node.
+pub(crate) const ABSENT_LINUX_AWAITED: Duration = Duration::from_secs(3600);
+/// How long the table remembers which opens a client has lost, once that client is not connected.
+pub(crate) const LOST_OPENS_KEPT: Duration = Duration::from_secs(86_400);
+/// How long other clients wait for the reclaims in a folder that a lost server had borrowed. Linux
+/// pauses for 3 s after a refused connection.
+pub(crate) const RECLAIMS_AWAITED: Duration = Duration::from_secs(5);
+/// The most clients that get durable opens early under one custody. For others the log decides.
+pub(crate) const CLIENTS_PER_CUSTODY_MAX: usize = 16;

@@ -255,3 +255,57 @@ impl FirmMutation {
         chosen == Some(self)
     }
 }
+
+/// A bug in the rules for stranded opens, made on purpose.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FailoverMutation {
+    /// A failover ends an open as the client's own disconnect does.
+    StrandsNothing,
+    /// A lock gives way to a rival although its client is connected.
+    LockGivesWay,
+    /// The lease of an idle client runs out although that client is connected.
+    IdleOpenExpires,
+    /// A reconnect of an open that the table has closed finds nothing.
+    ForgetsLostOpens,
+    /// A client that has lost cached writes or locks gets its open back.
+    HidesLostCache,
+    /// A returning client is not told of the caching that it has lost while it was away.
+    SkipsMissedBreaks,
+    /// A client that reconnects lazily gets a lease that the table does not know.
+    AnswersLazyClientEarly,
+    /// A rival gets the file of an orphan before its client can reclaim it.
+    AwaitsNoReclaims,
+}
+
+#[cfg(feature = "mutations")]
+static CHOSEN_OF_FAILOVER: std::sync::OnceLock<FailoverMutation> = std::sync::OnceLock::new();
+
+impl FailoverMutation {
+    /// The simulation of failovers has to find each of these.
+    pub const ALL: &[FailoverMutation] = &[
+        FailoverMutation::StrandsNothing,
+        FailoverMutation::LockGivesWay,
+        FailoverMutation::IdleOpenExpires,
+        FailoverMutation::ForgetsLostOpens,
+        FailoverMutation::HidesLostCache,
+        FailoverMutation::SkipsMissedBreaks,
+        FailoverMutation::AnswersLazyClientEarly,
+        FailoverMutation::AwaitsNoReclaims,
+    ];
+
+    /// Switches the bug on until the process ends. Only the first call counts.
+    #[cfg(feature = "mutations")]
+    pub fn choose(self) {
+        CHOSEN_OF_FAILOVER.get_or_init(|| self);
+    }
+
+    pub(crate) fn is_on(self) -> bool {
+        #[cfg(feature = "mutations")]
+        let chosen = CHOSEN_OF_FAILOVER.get().copied();
+        #[cfg(not(feature = "mutations"))]
+        let chosen = None;
+        chosen == Some(self)
+    }
+}

@@ -21,6 +21,7 @@ use crate::catalog::BucketId;
 use crate::command::{Command, Delegation, DurableRequest, ForeignAccess, Open, Operation};
 use crate::custody::{EarlyCommand, Folder};
 use crate::effect::{Effect, Route};
+use crate::failover::FailoverCommand;
 use crate::free::FreeUse;
 use crate::id::{ConnectionId, CreateGuid, FileId, FileKey, Incarnation, OpenId, ServerId, SessionId, ShareId, VolumeId};
 use crate::intent::IntentCommand;
@@ -55,6 +56,7 @@ pub(crate) enum Decoded<'a> {
     Intent(&'a IntentCommand),
     Nfs(&'a NfsCommand),
     Early(&'a EarlyCommand),
+    Failover(FailoverCommand),
     /// A command that means what its variant says.
     Plain(&'a Command),
 }

@@ -78,6 +78,8 @@ pub(crate) struct Connection {
     queued: Mutex<usize>,
     sender: Arc<Sender>,
     ended: CancellationToken,
+    /// The node has ended it for a reason of its own, so the client keeps all its opens.
+    is_handed_over: AtomicBool,
     /// Whether the client's machine is to be taken for one that acknowledges nothing any more.
     unacknowledged: AtomicBool,
 }
@@ -147,6 +149,7 @@ impl Connection {
             queued: Mutex::default(),
             sender,
             ended: CancellationToken::new(),
+            is_handed_over: AtomicBool::new(false),
             unacknowledged: AtomicBool::new(false),
         };
         (connection, queue)
@@ -205,6 +208,21 @@ impl Connection {
     /// Drops the connection, and everything that waits to be sent.
     pub(crate) fn end(&self) {
         self.ended.cancel();
+    }
+
+    /// Drops the connection through no fault of its client, which can go on through any node.
+    pub(crate) fn hand_over(&self) {
+        self.is_handed_over.store(true, Ordering::SeqCst);
+        self.end();
+    }
+
+    pub(crate) fn is_handed_over(&self) -> bool {
+        self.is_handed_over.load(Ordering::SeqCst)
+    }
+
+    /// True if the client has offered the POSIX extensions, as Linux does with `vers=3.1.1`.
+    pub(crate) fn has_negotiated_posix(&self) -> bool {
+        self.negotiated().is_some_and(|negotiated| negotiated.posix)
     }
 
     /// Whether it was dropped.

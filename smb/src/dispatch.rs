@@ -26,7 +26,7 @@ use crate::wire::close::CloseRequest;
 use crate::wire::header::HEADER_LENGTH;
 use crate::wire::info::{FileClass, InfoType};
 use crate::wire::set_info::SetInfoRequest;
-use crate::wire::{Command, Header, HeaderFlags, Target};
+use crate::wire::{Command, Header, HeaderFlags, NtStatus, Target};
 use crate::{buffers, handler};
 
 /// The length of a frame has 24 bits (MS-SMB2 2.1).
@@ -181,7 +181,24 @@ async fn answer(context: &mut Context, message: &[u8]) -> Vec<u8> {
     .await;
     if let Some(share) = share {
         answered = answered.map_err(|status| context.as_outage(&share, status));
+        if answered == Err(NtStatus::FILE_NOT_AVAILABLE) {
+            answered = Box::pin(answer_after_outage(context, &share, message, &mut out)).await;
+        }
         context.record(&share, answered.unwrap_or_else(|status| status), (begun.elapsed(), waits));
     }
     context.respond(answered, out)
+}
+
+/// Tries a request again that has got STATUS_FILE_NOT_AVAILABLE, if its client would give up.
+async fn answer_after_outage(context: &mut Context, share: &Share, message: &[u8], out: &mut Vec<u8>) -> handler::Answer {
+    let flags = context.header.flags;
+    let mut answered = Err(NtStatus::FILE_NOT_AVAILABLE);
+    while answered == Err(NtStatus::FILE_NOT_AVAILABLE) && context.pause_for_outage(share).await {
+        out.truncate(HEADER_LENGTH);
+        // The table may have granted the first try of a CREATE.
+        context.header.flags.insert(HeaderFlags::REPLAY);
+        answered = handler::answer(context, message, out).await.map_err(|status| context.as_outage(share, status));
+        context.header.flags = flags;
+    }
+    answered
 }

@@ -9,6 +9,7 @@ mod ioctl;
 mod lock;
 mod names;
 pub(crate) mod negotiate;
+mod old_handle;
 mod pipe;
 mod posix;
 mod query_directory;
@@ -32,6 +33,16 @@ pub(crate) type Answer = Result<NtStatus, NtStatus>;
 
 /// Carries a request out, and appends the body of its response behind the header.
 pub(crate) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
+    let answered = answer_command(context, message, out).await;
+    match context.missing_open.take() {
+        Some((open, seal)) if answered == Err(NtStatus::FILE_CLOSED) && context.is_of_returned_client() => {
+            Box::pin(old_handle::answer(context, open, seal, message, out)).await
+        }
+        _ => answered,
+    }
+}
+
+async fn answer_command(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     if pipe::has_answer_to(context.header.command)
         && let Ok(tree) = context.tree()
         && let Target::Pipes(pipes) = &tree.target

@@ -130,8 +130,13 @@ impl Life {
         for session in lost {
             self.forget_gone(session.client);
         }
+        let is_handed_over = connection.is_some_and(|connection| connection.is_handed_over());
         for home in homes {
-            self.service.disconnect(home).await;
+            if is_handed_over {
+                self.service.hand_over(home).await;
+            } else {
+                self.service.disconnect(home).await;
+            }
         }
         self.tell_again(id);
     }
@@ -139,7 +144,7 @@ impl Life {
     /// Drops every connection of every client.
     pub(crate) fn drop_connections(&self) {
         for connection in self.connections.lock().values() {
-            connection.end();
+            connection.hand_over();
         }
     }
 
@@ -148,7 +153,7 @@ impl Life {
         let channels: Vec<Channel> =
             self.sessions().all().filter(|session| session.uses_withdrawn_share()).flat_map(|session| session.channels()).collect();
         for channel in channels {
-            channel.connection.end();
+            channel.connection.hand_over();
         }
     }
 

@@ -1,6 +1,7 @@
 //! One request: its session, tree connect and open, and what its response needs to know (MS-SMB2 3.3.5.2).
 
 mod find;
+mod outage;
 mod reply;
 mod share;
 mod waiting;
@@ -10,7 +11,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use files::{Audited, Caller, Purpose, Waiter as _};
-use lease::{LeaseKey, OpenId};
+use lease::{LeaseKey, OpenId, Seal};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::find::{check_signature, sealing_session, session_of};
@@ -41,6 +42,12 @@ pub(crate) struct Context {
     compound: Compound,
     /// It is being carried out through an open.
     outstanding: OnceLock<Outstanding>,
+    /// The request has come late, through a channel that its client has lost.
+    is_late: bool,
+    /// The open that the request names, with its seal, if the session does not have that open.
+    pub(crate) missing_open: Option<(OpenId, Option<Seal>)>,
+    /// The stranded open that the session has borrowed for this request.
+    pub(crate) borrowed: Option<Arc<crate::open::Open>>,
     /// Nothing of its compound follows.
     last: bool,
     /// Of a CREATE whose frame closes the open again.
@@ -92,6 +99,9 @@ impl Context {
             tree,
             compound,
             outstanding,
+            is_late: false,
+            missing_open: None,
+            borrowed: None,
             last,
             purpose,
             next: None,
@@ -136,13 +146,25 @@ impl Context {
         // Before anything else the tree has to be there (MS-SMB2 3.3.5.2.11).
         let tree = self.header.target.tree_id().map(|id| self.session()?.tree(id)).transpose()?;
         let id = self.open_id(asked)?;
-        let open = self.session()?.open(id).ok_or(NtStatus::FILE_CLOSED)?;
+        let Some(open) = self.session()?.open(id).or_else(|| self.borrowed_open(id)) else {
+            self.missing_open = Some((id, crate::server_identity::seal_of(asked)));
+            return Err(NtStatus::FILE_CLOSED);
+        };
         if tree.is_some_and(|tree| tree.id != open.tree) {
             return Err(NtStatus::FILE_CLOSED);
         }
         self.check_channel(&open)?;
         self.posix = open.has_posix_extensions();
         Ok(open)
+    }
+
+    pub(crate) fn borrowed_open(&self, id: OpenId) -> Option<Arc<crate::open::Open>> {
+        self.borrowed.clone().filter(|open| open.id == id)
+    }
+
+    /// True if the session replaces one that its client has lost.
+    pub(crate) fn is_of_returned_client(&self) -> bool {
+        self.session.as_ref().is_some_and(|session| session.previous.get().is_some())
     }
 
     /// The numbers by which clients know this cluster.
@@ -162,7 +184,7 @@ impl Context {
     }
 
     /// Refuses what comes late through a channel that the client has lost, if it would change something (MS-SMB2 3.3.5.2.10).
-    fn check_channel(&self, open: &Arc<crate::open::Open>) -> Result<(), NtStatus> {
+    fn check_channel(&mut self, open: &Arc<crate::open::Open>) -> Result<(), NtStatus> {
         if !self.connection.is_3x() || self.outstanding.get().is_some() {
             return Ok(());
         }
@@ -170,7 +192,8 @@ impl Context {
         let (outstanding, allowed) = Outstanding::new(open, self.header.channel_sequence(), replay);
         self.outstanding.set(outstanding).ok();
         let changes = matches!(self.header.command, Command::Write | Command::SetInfo | Command::Ioctl);
-        if changes && allowed.is_err() { Err(NtStatus::FILE_NOT_AVAILABLE) } else { Ok(()) }
+        self.is_late = changes && allowed.is_err();
+        if self.is_late { Err(NtStatus::FILE_NOT_AVAILABLE) } else { Ok(()) }
     }
 
     /// Which open a request was about, or why a CREATE has opened none: for the elements that are related to it.

@@ -1,5 +1,6 @@
 //! Sessions and tree connects (MS-SMB2 3.3.1.8, 3.3.1.9).
 
+mod borrowed;
 mod creates;
 mod repeat_window;
 mod usage;
@@ -10,12 +11,13 @@ use std::sync::{Arc, OnceLock};
 
 use files::Share;
 use files::budget::Charged;
-use identity::Token;
 use identity::auth::Acceptor;
+use identity::{Accounts, Token};
 use lease::{ClientGuid, ConnectionId, CreateGuid, LeaseKey, OpenId, SessionId};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
+use self::borrowed::BorrowedOpens;
 use self::creates::RunningCreates;
 use self::repeat_window::RepeatWindow;
 pub(crate) use self::usage::Usage;
@@ -66,6 +68,7 @@ pub(crate) struct Session {
     tree_last: AtomicU32,
     opens: Mutex<BTreeMap<OpenId, Arc<Open>>>,
     pub(crate) running_creates: RunningCreates,
+    pub(crate) borrowed_opens: BorrowedOpens,
     /// Nothing is opened in it any more.
     ended: AtomicBool,
     _charged: Vec<Charged>,
@@ -109,8 +112,7 @@ pub(crate) struct Tree {
     pub(crate) target: Target,
     /// The client was told to encrypt its requests on it, or has done so.
     pub(crate) encrypts: AtomicBool,
-    /// The share as opens with the POSIX extensions see it.
-    pub(crate) posix_share: OnceLock<Arc<Share>>,
+    posix_share: OnceLock<Arc<Share>>,
     pub(crate) repeats: RepeatWindow,
     _charged: Charged,
 }
@@ -130,6 +132,12 @@ impl Tree {
         if let Target::Pipes(pipes) = &self.target {
             pipes.close_all();
         }
+    }
+
+    /// The share as opens with the POSIX extensions see it.
+    pub(crate) fn posix_share(&self, accounts: Accounts<'_>) -> Result<&Arc<Share>, NtStatus> {
+        let share = self.share()?;
+        Ok(self.posix_share.get_or_init(|| share.with_unix_ids(accounts)))
     }
 
     /// The share, where it is one of files.
@@ -171,6 +179,7 @@ impl Session {
             tree_last: AtomicU32::new(0),
             opens: Mutex::default(),
             running_creates: RunningCreates::default(),
+            borrowed_opens: BorrowedOpens::default(),
             ended: AtomicBool::new(false),
             _charged: charged,
         }
@@ -218,6 +227,12 @@ impl Session {
     /// The session as this connection has it.
     pub(crate) fn channel(&self, connection: ConnectionId) -> Option<Channel> {
         self.channels.lock().get(&connection).cloned()
+    }
+
+    /// The signer for a connection that is not bound to the session. None with GMAC, because that
+    /// connection's MessageIds, and so its nonces, repeat those of the first connection.
+    pub(crate) fn signer_of_binds(&self) -> Option<Arc<Signer>> {
+        (self.settled.signing != SigningAlgorithm::AesGmac).then(|| Arc::clone(&self.keys.signer))
     }
 
     /// Its connections, the oldest first.

@@ -77,6 +77,12 @@ impl Pool {
         self.channels.settings.get_or_init(|| Settings { cluster: Some(cluster), only });
     }
 
+    /// False if the operator has switched multichannel off on this node.
+    #[doc(hidden)]
+    pub fn may_offer_channels(&self) -> bool {
+        self.channels.settings.get().and_then(|settings| settings.only.as_ref()).is_none_or(|only| !only.is_empty())
+    }
+
     /// The offers for a client that has come to `local`, through a listener on `listen`. The fastest is first.
     #[doc(hidden)]
     pub async fn offers(&self, (listen, local): (IpAddr, IpAddr), near: Option<&NearTable>) -> Vec<Offer> {

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use lease::{CreateGuid, Durable, FileKey, Grant, LeaseRequest, OpenId, OpenedAs, OplockLevel, Reconnect, Rejection, Seal};
+use lease::{
+    CreateGuid, Durable, FailoverCommand, FileKey, Grant, LeaseRequest, OpenId, OpenedAs, OplockLevel, Reconnect, Rejection, Seal,
+};
 use storage::Error::{AccessDenied, Busy, Exhausted, InvalidName, Io, NotDirectory, NotFound, PathNotFound, Unavailable};
 use storage::{Handle, SmbPath, fold};
 use tenure_boxed::boxed;
@@ -10,6 +12,7 @@ use tenure_sdk::{CallError, Reconnected};
 
 use super::Created;
 use super::rights::maximal;
+use super::wanted::OF_LINUX;
 use crate::budget::Kept;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -78,7 +81,9 @@ impl Share {
         }
         let file = found.as_ref().map(|handle| handle.key());
         let request = Reconnect { session: caller.session, open, file, create_guid, persistent, lease };
-        if path.is_none() && !persistent && self.volume.mount().is_of_ceph() {
+        // Linux calls each open persistent that it has asked to be.
+        let is_persistent = persistent && self.config().continuously_available;
+        if path.is_none() && !is_persistent && self.volume.mount().is_of_ceph() {
             await_old_mount(caller, self, request.clone()).await?;
         }
         let mut reconnected = caller.service.table.reconnect(request.clone()).await;
@@ -91,6 +96,30 @@ impl Share {
         caller.waiter.note_granted(Some((id, index)));
         serve_again(caller, self, Regranted { id, seal, create_guid, before, lease, oplock, durable: Some(durable) }, (path, found))
             .await
+    }
+}
+
+impl Share {
+    /// Borrows a stranded open that Linux uses without a reconnect. Its `file` is at one of these
+    /// `paths`. The caller has to [give the open back](crate::Service::give_back).
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn borrow_open(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        id: OpenId,
+        seal: Option<Seal>,
+        file: &FileKey,
+        paths: Vec<Arc<str>>,
+    ) -> Result<Arc<Open>> {
+        caller.enter(self)?;
+        let _room = (caller.charge(Kept::Open(0))?, caller.await_descriptors().await?);
+        let service = Arc::clone(&caller.service);
+        // The file comes first for the reason that `await_old_mount` gives. `serve_again` handles any error.
+        let found = caller.wait_for_storage(service.open_known(self, file, paths)).await.ok().map(Box::new);
+        let Reconnected { lease, oplock, durable, before, .. } = service.table.borrow_open(caller.session, id).await?;
+        let regranted = Regranted { id, seal, create_guid: None, before, lease, oplock, durable: Some(durable) };
+        Ok(serve_again(caller, self, regranted, (None, found)).await?.open)
     }
 }
 
@@ -167,6 +196,12 @@ pub(super) async fn serve_again(
             // The file may well be there. With the end of the session, the table keeps the open for the client's next try.
             caller.waiter.disconnect();
             return Err(error.into());
+        }
+        Err(_) if durable.is_some() && before.options & OF_LINUX.bits() != 0 && service.strands_opens() => {
+            // After "not found" Linux would open whichever file has the name now, and tell no program.
+            service.table.call_failover(FailoverCommand::Lose { session: caller.session, open: id }).await?;
+            service.note_lost_open(share, id, Some(&before.name));
+            return Err(Error::Rejected(Rejection::FileForcedClosed));
         }
         Err(error) => {
             // Nobody could ever close it: its client does not have it.

@@ -11,16 +11,18 @@ use crate::caller::{Caller, Purpose};
 use crate::error::{Error, Result};
 use crate::service::OpenedEarly;
 use crate::share::{Cost, Share};
-use crate::terms::CreateOptions;
+use crate::terms::{CreateOptions, ShareAccess};
 
 /// Grants an open without the log. None if the log has to decide.
 pub(super) async fn open(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Option<OpenedEarly> {
     // The maker of a file gets rights that a later check may refuse, so it could not reclaim them.
     let could_reclaim_rights =
         target.rights.maximal.contains(target.rights.granted) && !wanted.attributes.contains(Attributes::READONLY);
+    // The reconnect of macOS 12 does not repeat the share mode.
+    let could_reclaim = could_reclaim_rights && (wanted.share_access == ShareAccess::all() || !caller.waiter.is_mac());
     let answers_early = caller.service.answers_early(&share.config());
     // Another name of a linked file may lie in a folder that this node does not have.
-    if !answers_early || target.linked || wanted.is_of_nfs() || wanted.durable.is_some() && !could_reclaim_rights {
+    if !answers_early || target.linked || wanted.is_of_nfs() || wanted.durable.is_some() && !could_reclaim {
         return None;
     }
     caller.waiter.note_granted(None);

@@ -9,6 +9,7 @@ use storage::Error::{AccessDenied, InvalidName, IsDirectory, NotDirectory, NotFo
 use tenure_boxed::boxed;
 use tenure_sdk::CallError;
 
+use super::wanted::OF_LINUX;
 use super::{Created, Reconnecting, Wanted, ask, find};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -38,7 +39,8 @@ impl Share {
             (Err(error), Some(orphan)) if error == unknown && caller.service.has_firm_custody() => orphan,
             (reconnected, _) => return reconnected,
         };
-        match self.reclaim(caller, id, seal, repeated).await {
+        let is_of_linux = repeated.options.contains(OF_LINUX);
+        let reconnected = match self.reclaim(caller, id, seal, repeated).await {
             // The old node may have recorded the open meanwhile, so a refusal is not final.
             Ok(())
             | Err(
@@ -46,7 +48,15 @@ impl Share {
                 | Error::File(NotFound | PathNotFound | NotDirectory | IsDirectory | InvalidName | AccessDenied),
             ) => self.reconnect_with(caller, wanted, Some(seal)).await,
             Err(error) => Err(error),
+        };
+        // Linux would open the file anew, and write its cache over what another client has written.
+        if is_of_linux
+            && reconnected.as_ref().err() == Some(&unknown)
+            && caller.service.read_table(move |state| state.is_contested_orphan(id)).await?
+        {
+            return Err(Error::Rejected(Rejection::FileForcedClosed));
         }
+        reconnected
     }
 
     /// Checks the client's rights, and has the table add the open.

@@ -5,7 +5,10 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use lease::{FileKey, INTENTS_SINCE, Intent, IntentCommand, IntentCounts, NameChange, OpenId, RequestId, SessionId, VolumeId};
+use lease::{
+    FileKey, INTENTS_SINCE, Intent, IntentCommand, IntentCounts, NameChange, OpenId, RequestId, STRANDED_OPENS_SINCE, SessionId,
+    VolumeId,
+};
 use storage::Error::{AccessDenied, InvalidName, NotDirectory, NotFound, PathNotFound};
 use storage::{Handle, SmbPath, Volume};
 use tokio::sync::watch;
@@ -101,20 +104,26 @@ impl Service {
         Err(storage::Error::Unavailable)
     }
 
-    /// Accepts intents once the cluster has them, and resolves the doubts. It ends with the incarnation.
+    /// Accepts intents and stranded opens once the cluster has them, and resolves the doubts. It ends with the incarnation.
     pub(super) async fn follow_intents(service: Weak<Service>, mut counts: watch::Receiver<IntentCounts>) {
         let (mut has_accepted, mut resolving) = (false, BTreeMap::new());
+        let mut strands_opens = false;
         loop {
             let now = *counts.borrow_and_update();
             let Some(alive) = service.upgrade().filter(|service| service.allows()) else { return };
             if now.rule_level >= INTENTS_SINCE && !has_accepted {
                 has_accepted = alive.tell_table(&IntentCommand::Accept).await;
             }
+            if now.rule_level >= STRANDED_OPENS_SINCE && !strands_opens {
+                strands_opens = alive.accept_stranded_opens().await;
+            }
             if now.in_doubt > 0 {
                 alive.begin_resolving(&mut resolving).await;
             }
             drop(alive);
-            if now.in_doubt > 0 || now.rule_level >= INTENTS_SINCE && !has_accepted {
+            let has_to_accept =
+                now.rule_level >= INTENTS_SINCE && !has_accepted || now.rule_level >= STRANDED_OPENS_SINCE && !strands_opens;
+            if now.in_doubt > 0 || has_to_accept {
                 tokio::time::sleep(DOUBT_RETRY).await;
             } else if counts.changed().await.is_err() {
                 return;

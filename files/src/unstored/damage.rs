@@ -1,4 +1,4 @@
-//! Tells operators which files may have lost answered writes.
+//! Tells operators which files may have lost answered writes, and which opens clients have lost.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -8,6 +8,8 @@ use lease::{OpenId, VolumeId};
 
 /// The most files that `tenure doctor` names. The log has all damaged files.
 const NAMED_MAX: usize = 20;
+/// The most lost opens that the node remembers. Linux asks for one again at each call of its program.
+const LOST_OPENS_MAX: usize = 1024;
 /// How long `tenure doctor` names a damaged file.
 const NAMED_FOR: Duration = Duration::from_secs(24 * 3600);
 
@@ -19,6 +21,17 @@ pub(crate) struct Damage {
     logged: BTreeSet<OpenId>,
     /// The files that `tenure doctor` names, newest first.
     named: VecDeque<(Instant, VolumeId, Arc<str>)>,
+    /// The opens that clients have asked for in vain, newest first.
+    lost_opens: VecDeque<LostOpen>,
+}
+
+#[derive(Debug)]
+struct LostOpen {
+    at: Instant,
+    open: OpenId,
+    volume: VolumeId,
+    /// None if neither the table nor the client's request has named the file.
+    path: Option<Arc<str>>,
 }
 
 impl Damage {
@@ -30,6 +43,16 @@ impl Damage {
             self.named.push_front((Instant::now(), volume, Arc::clone(path)));
             self.named.truncate(NAMED_MAX);
         }
+    }
+
+    /// Logs a lost open, once.
+    pub(crate) fn note_lost_open(&mut self, open: OpenId, (volume, share): (VolumeId, &str), path: Option<&str>) {
+        if self.lost_opens.iter().any(|lost| lost.open == open && (lost.path.is_some() || path.is_none())) {
+            return;
+        }
+        tracing::error!(share, path, %open, "a client has lost an open file in a failover; its program gets an error");
+        self.lost_opens.push_front(LostOpen { at: Instant::now(), open, volume, path: path.map(Arc::from) });
+        self.lost_opens.truncate(LOST_OPENS_MAX);
     }
 
     /// Forgets the opens that the table no longer has.
@@ -44,6 +67,12 @@ impl Damage {
             let minutes = at.elapsed().as_secs() / 60;
             format!("answered writes to '{path}' may have been lost {minutes} min ago: check that file")
         };
-        named.map(warning).collect()
+        let lost_opens = self.lost_opens.iter().filter(|lost| lost.volume == volume && lost.at.elapsed() < NAMED_FOR);
+        let lost_open = |lost: &LostOpen| {
+            let minutes = lost.at.elapsed().as_secs() / 60;
+            let path = lost.path.as_ref()?;
+            Some(format!("a client has lost its open of '{path}' in a failover, and was told {minutes} min ago: check that file"))
+        };
+        named.map(warning).chain(lost_opens.filter_map(lost_open).take(NAMED_MAX)).collect()
     }
 }

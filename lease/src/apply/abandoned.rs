@@ -1,4 +1,5 @@
-//! Kept opens that their client has given up (rule level 24).
+//! Kept opens that their client has given up after it has lost its connection (rule level 24).
+//! `rivals` has the rules for the opens that a failover has stranded.
 //!
 //! Linux sends no CLOSE for a handle whose connection is lost, and ignores the breaks of its lease.
 //! It also reconnects a durable handle only at its next use. So the table cannot tell an abandoned
@@ -8,7 +9,7 @@ use super::Step;
 use crate::caching::Caching;
 use crate::command::Share;
 use crate::id::{ClientGuid, FileKey, OpenId};
-use crate::levels::ABANDONED_OPENS_SINCE;
+use crate::levels::{ABANDONED_OPENS_SINCE, STRANDED_OPENS_SINCE};
 use crate::limits::RECONNECT_AWAITED;
 use crate::range::LockOwner;
 use crate::state::{File, Handle, HoldId, Keyed, OpenRecord, State, Survival};
@@ -25,7 +26,10 @@ impl State {
 
     fn maybe_abandoned_under(&self, file: &FileKey, hold: HoldId) -> Vec<OpenId> {
         let Some(file) = self.file(file).filter(|_| !self.index().adrift.is_empty()) else { return Vec::new() };
-        file.opens_under(hold).filter(|open| self.may_be_abandoned(file, open)).map(|open| open.id).collect()
+        file.opens_under(hold)
+            .filter(|open| self.may_be_abandoned(file, open) && file.stranded(open.id).is_none())
+            .map(|open| open.id)
+            .collect()
     }
 }
 
@@ -55,7 +59,17 @@ impl Step<'_> {
 
     fn shorten_timeouts(&mut self, file: &FileKey, opens: &[OpenId]) {
         let soon = self.state.now().after(RECONNECT_AWAITED);
+        let keeps_locks = self.state.rule_level() >= STRANDED_OPENS_SINCE;
         for open in opens {
+            // A client reconnects its opens one after the other, which can take longer than a moment.
+            if keeps_locks
+                && self
+                    .state
+                    .file(file)
+                    .is_some_and(|record| record.has_locks_of(*open) && record.handle(*open).is_some_and(Handle::is_of_linux))
+            {
+                continue;
+            }
             self.state.edit_file(file).edit_handle(*open, |handle| handle.until = handle.until.map(|until| until.min(soon)));
         }
     }

@@ -96,7 +96,7 @@ impl State {
         if let Some(record) = self.file(file) {
             let share = Share(Share::READ | Share::WRITE | Share::DELETE);
             let mut conflicting = demands_of_sharing(record, Own::default(), needs(operation), share)?;
-            if conflicting.waits {
+            if conflicting.waits || !conflicting.blockers.is_empty() {
                 conflicting.behind = Some(file.behind());
                 return Ok(conflicting);
             }

@@ -20,6 +20,13 @@ impl Step<'_> {
         let Some((file, hold)) = self.state.hold(lease) else {
             return Some(Err(Rejection::NoSuchLease));
         };
+        let file = file.clone();
+        let hold = hold.clone();
+        let has_stranded_opens = self.note_answer_under(&file, lease);
+        if has_stranded_opens && hold.breaking().is_none() {
+            // The client answers a break that took nothing.
+            return Some(Ok(Outcome::Acknowledged { state: hold.current() }));
+        }
         let is_meant = generation.is_none_or(|meant| meant == hold.generation) || Mutation::StaleAcknowledgementCounts.is_on();
         let Some(breaking) = hold.breaking().filter(|_| is_meant) else {
             return Some(Err(Rejection::NotBreaking));
@@ -29,7 +36,6 @@ impl Step<'_> {
         let Some(state) = Caching::from_bits(bits).filter(may_keep) else {
             return Some(Err(Rejection::AckExceedsTarget));
         };
-        let file = file.clone();
         self.reply(id, Ok(Outcome::Acknowledged { state }));
         self.use_opens_under(&file, lease);
         self.restore_timeouts_under(&file, lease);

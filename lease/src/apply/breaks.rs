@@ -110,7 +110,9 @@ impl Step<'_> {
                 self.tell_notice(file, &hold);
             }
         }
+        let id = hold.id;
         self.state.put_hold(file, hold);
+        self.ask_about_needed_opens(file, Some(id));
     }
 
     /// When a break that is told now has to be acknowledged: as late as any open under the hold allows (LS-108, LS-109).

@@ -4,7 +4,7 @@ use super::Step;
 use crate::id::{FileKey, OpenId, RequestId, ServerId, SessionId};
 use crate::outcome::Outcome;
 use crate::range::LockOwner;
-use crate::state::{Answer, Deleting, File, OpenRecord, Reason};
+use crate::state::{Answer, Deleting, File, Handle, OpenRecord, Reason};
 
 impl Step<'_> {
     /// `written` says whether the server has written through the open without asking.
@@ -37,14 +37,16 @@ impl Step<'_> {
     /// What waits to be done through it will not be done (MS-SMB2 3.3.4.17). Says whether the file goes with it: `asking` is the server that
     /// deletes it then, if it is closed by CLOSE.
     pub(super) fn close_open(&mut self, file: &FileKey, open: OpenId, asking: Option<ServerId>) -> bool {
-        let parked = self.state.file(file).into_iter().flat_map(File::parked).filter(|parked| parked.through() == Some(open));
-        let parked: Vec<RequestId> = parked.map(|parked| parked.request).collect();
-        for request in parked {
-            self.end_parked(request);
-        }
+        self.end_parked_through(file, open);
         let locks = self.state.file(file).and_then(File::locks);
         let unlocks = locks.is_some_and(|locks| locks.len_of(LockOwner::Open(open)) > 0);
         let Some(closed) = self.state.file(file).and_then(|record| record.open(open)).copied() else { return false };
+        if let Some(record) = self.state.file(file).filter(|record| record.stranded(open).is_some()) {
+            if record.handle(open).is_some_and(Handle::is_of_linux) {
+                self.remember_lost(closed.client, open);
+            }
+            self.wake.insert(file.clone());
+        }
         if asking.is_none() {
             self.leave_free_use(file, &closed);
         }
@@ -70,7 +72,17 @@ impl Step<'_> {
             self.child_changed(file, closed.parent, closed.parent_key);
         }
         self.delete_after_stream(file, &closed);
+        self.ask_about_needed_opens(file, closed.hold());
         deleted.is_some()
+    }
+
+    /// Ends the requests that wait to be carried out through an open.
+    pub(super) fn end_parked_through(&mut self, file: &FileKey, open: OpenId) {
+        let parked = self.state.file(file).into_iter().flat_map(File::parked).filter(|parked| parked.through() == Some(open));
+        let parked: Vec<RequestId> = parked.map(|parked| parked.request).collect();
+        for request in parked {
+            self.end_parked(request);
+        }
     }
 
     /// Whether the file goes with this open, and on whose word. An open that deletes when it is closed asks for it now, and takes handle

@@ -33,12 +33,11 @@ impl State {
     /// copy of the table is new enough to act on.
     pub fn early_grant(&self, open: &Open) -> Option<EarlyGrant> {
         let grant = self.grant_for_only_open(open)?;
-        match self.custody(grant.folder).and_then(|custody| custody.firm.as_ref()) {
-            Some(firm) => {
-                self.firm_grant(grant).filter(|_| (firm.for_changes || !open.may_change()) && firm.has_entry_at(&open.name))
-            }
-            None => Some(grant),
+        let Some(Custody { server, firm: Some(firm), .. }) = self.custody(grant.folder) else { return Some(grant) };
+        if open.may_change() && !firm.for_changes || !firm.has_entry_at(&open.name) {
+            return None;
         }
+        self.firm_grant(grant).filter(|grant| !self.has_to_name_client(grant, *server))
     }
 
     pub(super) fn grant_for_only_open(&self, open: &Open) -> Option<EarlyGrant> {
@@ -159,6 +158,9 @@ impl Step<'_> {
         for folder in &folders {
             self.recall_folder(*folder);
         }
+        if self.state.awaits_reclaims(needs) {
+            return true;
+        }
         if folders.is_empty() {
             self.note_used_files(needs);
         }
@@ -180,7 +182,9 @@ impl Step<'_> {
     /// Acts on the deadline of a custody.
     pub(super) fn age_custody(&mut self, folder: Folder) {
         let Some(custody) = self.state.custody_record(folder).cloned() else { return };
-        if custody.is_in(FirmStage::Ended) {
+        if custody.firm.as_ref().is_some_and(|firm| firm.awaits_reclaims) {
+            self.keep_for_orphans(folder, custody);
+        } else if custody.is_in(FirmStage::Ended) {
             self.expire_orphans(folder, custody);
         } else if custody.firm.is_some() && self.state.is_current(custody.server, custody.incarnation) {
             // The server may have missed the first recall.
@@ -203,7 +207,7 @@ impl Step<'_> {
             self.state.meta_mut().name_changes += 1;
         }
         if has_orphans {
-            self.keep_for_orphans(folder, custody);
+            self.await_reclaims(folder, custody);
         }
     }
 

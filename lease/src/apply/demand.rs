@@ -2,6 +2,7 @@
 //! 2.1.5.15.12).
 
 use super::Step;
+use super::rivals::{Blocker, Blockers};
 use super::sharing::demands_of_sharing;
 use crate::caching::Caching;
 use crate::command::{Access, Disposition, Open, Operation, Share};
@@ -77,6 +78,7 @@ pub(super) struct Demands {
     pub(super) waits: bool,
     /// The first other file whose breaks are waited for, beside those of the own file. The next is found when it is tried again.
     pub(super) behind: Option<u64>,
+    pub(super) blockers: Vec<Blocker>,
 }
 
 /// What came of taking what was demanded.
@@ -118,6 +120,19 @@ impl Demands {
         others.filter(|hold| is_in_the_way(hold)).for_each(|hold| self.ask(file, hold, Reason::Overwrite));
     }
 
+    /// An open is in the way, and no break can remove it. The request is refused, unless the open is
+    /// stranded, because its client may have forgotten it.
+    pub(super) fn refuse_for(&mut self, file: &File, open: OpenId, refusal: Rejection) -> Result<(), Rejection> {
+        file.stranded(open).ok_or(refusal)?;
+        self.blockers.push(Blocker { file: file.key().clone(), open, refusal: Some(refusal) });
+        Ok(())
+    }
+
+    /// The request marks a file for deletion. A forgotten open would keep that file for good.
+    pub(super) fn ask_about_stranded(&mut self, file: &File) {
+        self.blockers.extend(file.stranded_opens().map(|open| Blocker { file: file.key().clone(), open, refusal: None }));
+    }
+
     fn wait_behind(&mut self, file: &FileKey) {
         self.waits = true;
         self.behind.get_or_insert(file.behind());
@@ -127,7 +142,11 @@ impl Demands {
     pub(super) fn close_all(&mut self, stream: &File, conflicts: impl Fn(&OpenRecord) -> bool) -> Result<(), Rejection> {
         for open in stream.opens().iter().filter(|open| conflicts(open)) {
             let hold = open.hold().and_then(|hold| stream.hold(hold)).filter(|hold| hold.delays(Reason::Handle));
-            self.ask(stream, hold.ok_or(Rejection::SharingViolation)?, Reason::Handle);
+            let Some(hold) = hold else {
+                self.refuse_for(stream, open.id, Rejection::SharingViolation)?;
+                continue;
+            };
+            self.ask(stream, hold, Reason::Handle);
             self.wait_behind(stream.key());
         }
         Ok(())
@@ -138,7 +157,10 @@ impl Demands {
     fn all_have_to_go<'a>(&mut self, opens: impl Iterator<Item = (&'a File, &'a OpenRecord)>) -> Result<(), Rejection> {
         for (file, open) in opens {
             let hold = open.hold().and_then(|hold| file.hold(hold));
-            let hold = hold.filter(|hold| hold.delays(Reason::Name)).ok_or(Rejection::AccessDenied)?;
+            let Some(hold) = hold.filter(|hold| hold.delays(Reason::Name)) else {
+                self.refuse_for(file, open.id, Rejection::AccessDenied)?;
+                continue;
+            };
             self.wait_behind(file.key());
             if hold.can_lose(Reason::Name) {
                 self.breaks.push((file.key().clone(), hold.id, Reason::Name));
@@ -176,8 +198,18 @@ impl Step<'_> {
         taker: Taker,
         demands: impl Fn(&State) -> Result<Demands, Rejection>,
     ) -> Result<Taken, Rejection> {
+        self.free_yielding_locks(file);
         loop {
-            let Demands { breaks, waits, behind } = demands(self.state)?;
+            let Demands { breaks, mut waits, mut behind, blockers } = demands(self.state)?;
+            let to_ask = match self.judge_blockers(blockers)? {
+                Blockers::Closed => continue,
+                Blockers::Clear => Vec::new(),
+                Blockers::ToAsk(blockers) => blockers,
+            };
+            if let Some(first) = to_ask.first() {
+                waits = true;
+                behind = behind.or(Some(first.file.behind()));
+            }
             let waits = waits && !Mutation::WaitsForNobody.is_on();
             if waits
                 && !taker.parked
@@ -191,6 +223,14 @@ impl Step<'_> {
                     self.state.dispute(file);
                 }
                 self.break_hold(file, *hold, *reason);
+            }
+            for blocker in &to_ask {
+                self.ask_about(&blocker.file, blocker.open);
+            }
+            if let Some(client) = taker.client {
+                for file in breaks.iter().map(|(file, ..)| file).chain(to_ask.iter().map(|blocker| &blocker.file)) {
+                    self.hurry_own_opens(file, client);
+                }
             }
             // Gone with its opens, or without a word: nobody waits for it any more.
             let gone = |id: HoldId| self.state.hold(id).is_none_or(|(_, hold)| waits && hold.current() == Caching::None);
@@ -222,6 +262,9 @@ impl State {
                 for hold in self.posix_holds(record).filter(|hold| !actor.own.has(hold.id) && !hold.delays(reason)) {
                     demands.ask(record, hold, Reason::Overwrite);
                 }
+            }
+            if *operation == (Operation::Dispose { delete: true }) && actor.open.is_some() {
+                demands.ask_about_stranded(record);
             }
             // Who has no open may be parked on another file than this one.
             demands.behind = (demands.waits && actor.open.is_none()).then(|| file.behind());
@@ -272,6 +315,7 @@ impl State {
             demands.wait_behind(entered.key());
         }
         demands.breaks.extend(conflicting.breaks);
+        demands.blockers.extend(conflicting.blockers);
         Ok(())
     }
 

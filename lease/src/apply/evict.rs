@@ -37,7 +37,8 @@ impl Step<'_> {
                 self.close_open(&file, open, None);
             }
         }
-        let adrift: Vec<(FileKey, OpenId)> = self.state.adrift_of_client(client);
+        let adrift: Vec<(FileKey, OpenId)> =
+            self.state.adrift_of(client).map(|(file, open)| (file.key().clone(), open.id)).collect();
         for (file, open) in adrift {
             self.close_open(&file, open, None);
         }
@@ -56,13 +57,6 @@ pub(crate) fn told_evicted(session: &Session) -> Option<Effect> {
 }
 
 impl State {
-    /// The opens of a client that wait for it to come back. Looks at all that wait for anybody.
-    fn adrift_of_client(&self, client: ClientGuid) -> Vec<(FileKey, OpenId)> {
-        let adrift = self.index().adrift.iter().filter_map(|(open, hash)| Some((self.file_of_open(*open, *hash)?, *open)));
-        let own = adrift.filter(|(file, open)| file.open(*open).is_some_and(|open| open.client == client));
-        own.map(|(file, open)| (file.key().clone(), open)).collect()
-    }
-
     /// The sessions of a client that have not ended, oldest first.
     fn sessions_of_client(&self, client: ClientGuid) -> Vec<SessionId> {
         let connections = self.client(client).map(Client::connections).unwrap_or_default().iter();

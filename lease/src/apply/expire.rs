@@ -24,6 +24,7 @@ impl Step<'_> {
                 Deadline::Break(hold) => self.revoke(hold),
                 Deadline::Open(open) => self.scavenge(open),
                 Deadline::Client(client) => self.state.set_lapses(client, None),
+                Deadline::LostOpens(client) => self.age_lost_opens(client),
                 Deadline::Period(period) => self.state.set_period(period, None),
             }
             self.resume();
@@ -32,9 +33,12 @@ impl Step<'_> {
 
     /// A break was not acknowledged in time: nothing is left of the lease, whatever the client was asked for, but its opens stay
     /// (MS-SMB2 3.3.6.5, LS-112, LS-113).
-    fn revoke(&mut self, id: HoldId) {
-        let (file, hold) = self.state.hold(id).expect("the deadline of a break is that of a hold");
-        let (file, mut hold) = (file.clone(), hold.clone());
+    pub(super) fn revoke(&mut self, id: HoldId) {
+        let file = self.state.hold(id).expect("the deadline of a break is that of a hold").0.clone();
+        let is_stranded = self.state.file(&file).is_some_and(|record| record.are_all_stranded_under(id, |_| true));
+        self.lose_cache_under(&file, id);
+        // The hold ends with its last open.
+        let Some(mut hold) = self.state.hold(id).map(|(_, hold)| hold.clone()) else { return };
         hold.standing = Standing::Settled(Caching::None);
         if let Some(to) = self.state.file(&file).and_then(|record| self.state.route_of(record, id)) {
             self.number_notice(&mut hold, to, News::Revoked);
@@ -47,8 +51,11 @@ impl Step<'_> {
         {
             self.empty_revoked(&file, open);
         }
-        self.wake.insert(file);
-        if let Some(client) = client {
+        self.wake.insert(file.clone());
+        if is_stranded {
+            // The client was away or has forgotten the lease, so it has not ignored the break.
+            self.tell_end_of_lease(&file, id);
+        } else if let Some(client) = client {
             self.lapse(client);
         }
     }

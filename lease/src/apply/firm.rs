@@ -9,19 +9,39 @@ use crate::caching::Caching;
 use crate::command::Open;
 use crate::custody::{EarlyCommand, EarlyGrant, EarlyNames, Folder, SEALED_ID_BITS, Sealer};
 use crate::id::{ClientGuid, RequestId, ServerId};
-use crate::levels::FIRM_CUSTODY_SINCE;
-use crate::limits::DURABLE_TIMEOUT_MAX;
-use crate::mutation::FirmMutation;
+use crate::levels::{FIRM_CUSTODY_SINCE, STRANDED_OPENS_SINCE};
+use crate::limits::{CLIENTS_PER_CUSTODY_MAX, DURABLE_TIMEOUT_MAX};
+use crate::mutation::{FailoverMutation, FirmMutation};
 use crate::outcome::{Outcome, Rejection};
-use crate::state::{Answer, Firm, HoldId, State};
+use crate::state::{Answer, Firm, HoldId, State, folder_of};
 
 impl State {
     /// The request after which a server could answer this open early. None if the server needs no
     /// such request, or if the log has to decide the open anyway.
     #[doc(hidden)]
     pub fn borrow_request_for(&self, open: &Open, server: ServerId) -> Option<EarlyCommand> {
-        let request = self.borrow_request(Folder::beside(&open.file, open.parent?), &open.name, open.may_change(), server)?;
-        self.firm_grant(self.grant_for_only_open(open)?).map(|_| request)
+        let folder = Folder::beside(&open.file, open.parent?);
+        let grant = self.firm_grant(self.grant_for_only_open(open)?)?;
+        let request = self.borrow_request(folder, &open.name, open.may_change(), server);
+        if !self.has_to_name_client(&grant, server) {
+            return request;
+        }
+        let can_name = match self.custody(folder) {
+            Some(custody) => {
+                let has_room = custody.firm.as_ref().is_some_and(|firm| firm.clients.len() < CLIENTS_PER_CUSTODY_MAX);
+                custody.server == server && custody.until.is_none() && has_room
+            }
+            None => request.is_some(),
+        };
+        let path = folder_of(&open.name).into();
+        can_name.then_some(EarlyCommand::BorrowForClient { folder, path, for_changes: open.may_change(), client: grant.client })
+    }
+
+    /// True if the open could become an orphan, and its folder's custody does not name its client.
+    pub(super) fn has_to_name_client(&self, grant: &EarlyGrant, server: ServerId) -> bool {
+        let firm = self.custody(grant.folder).and_then(|custody| custody.firm.as_ref());
+        let is_named = firm.is_some_and(|firm| firm.clients.contains(&grant.client));
+        grant.sealer.is_some() && self.strands_opens(server) && !is_named
     }
 
     /// Adapts a grant to firm custody. None if the open could break a lease on its folder, or if it
@@ -36,6 +56,12 @@ impl State {
             // Only an open under RWH may become an orphan. Another client's open ends any orphan,
             // but ends a recorded open only if that caches writes.
             Some(_) if grant.lease.is_none_or(|lease| lease.state != Caching::RWH) || open.delete_on_close => return None,
+            // Linux would not reclaim the open in time, and no node could break its lease meanwhile.
+            Some(durable)
+                if !durable.v2 && self.keeps_for_linux(open.options) && !FailoverMutation::AnswersLazyClientEarly.is_on() =>
+            {
+                return None;
+            }
             Some(durable) if durable.timeout > DURABLE_TIMEOUT_MAX || self.meta().opens >> SEALED_ID_BITS != 0 => return None,
             Some(_) => Some(self.sealer_of(open, *client)?),
             None => None,
@@ -55,6 +81,18 @@ impl Step<'_> {
         }
         match command {
             EarlyCommand::Borrow { folder, path, for_changes } => self.lend_firmly(request, *folder, path, *for_changes),
+            EarlyCommand::BorrowForClient { .. } if self.state.rule_level() < STRANDED_OPENS_SINCE => {
+                Err(Rejection::InvalidParameter)
+            }
+            EarlyCommand::BorrowForClient { folder, path, for_changes, client } => {
+                let lent = self.lend_firmly(request, *folder, path, *for_changes)?;
+                self.state.edit_firm(*folder, |firm| {
+                    if !firm.clients.contains(client) && firm.clients.len() < CLIENTS_PER_CUSTODY_MAX {
+                        firm.clients.push(*client);
+                    }
+                });
+                Ok(lent)
+            }
             EarlyCommand::Reclaim { id, seal, open } => self.reclaim(request, *id, *seal, open),
             EarlyCommand::Report(EarlyNames { made, lost }) => {
                 for hash in made {

@@ -23,6 +23,8 @@ const TIMEOUT_DEFAULT: Duration = Duration::from_secs(120);
 pub(super) enum Loss {
     /// With its connection or its server, or because its client has a new session instead (MS-SMB2 3.3.7.1, 3.3.5.5.3).
     Connection,
+    /// Through an event of the cluster, from a server that strands its opens (rule level 27).
+    Server,
     /// By LOGOFF (MS-SMB2 3.3.5.6).
     Logoff,
 }
@@ -40,7 +42,7 @@ impl File {
         match (self.handle(open.id).and_then(|handle| handle.survival), loss) {
             (None, _) => false,
             (Some(Survival::Persistent | Survival::Resilient), _) | (Some(Survival::Durable), Loss::Logoff) => true,
-            (Some(Survival::Durable), Loss::Connection) => {
+            (Some(Survival::Durable), Loss::Connection | Loss::Server) => {
                 let locked = self.locks().is_some_and(|locks: &Locks| locks.len_of(LockOwner::Open(open.id)) > 0);
                 let hold = self.handle_caching(open).filter(|hold| hold.breaking().is_none());
                 hold.is_some_and(|hold| hold.current().writes() || !locked)
@@ -60,7 +62,8 @@ impl State {
     /// What is to be kept beside an open that was granted this (LS-154 to LS-158): nothing for most.
     pub(super) fn handle_for(&self, open: Opening<'_>, lease: Option<&Grant>, oplock: OplockLevel) -> Option<Handle> {
         let caches_handle = oplock == OplockLevel::Batch || lease.is_some_and(|grant| grant.state.handles());
-        let durable = !open.directory && caches_handle;
+        // Linux reconnects each open for which it has asked to be durable, whatever it was granted.
+        let durable = !open.directory && (caches_handle || self.keeps_for_linux(open.options));
         let available = || self.share(open.share_id).is_some_and(|share| share.continuously_available);
         let (survival, timeout) = match open.durable {
             None => (None, Duration::ZERO),
@@ -98,6 +101,8 @@ impl State {
             former_path: (survival.is_some() && lease.is_some() && is_known_otherwise()).then(|| Arc::clone(&open.name)),
             writes: Writes::Unstored,
             stays_tracked: false,
+            stranded: None,
+            locks_in_doubt: None,
         })
     }
 
@@ -112,10 +117,28 @@ impl Step<'_> {
     pub(super) fn lose_open(&mut self, file: &FileKey, id: OpenId, loss: Loss) {
         let Some(record) = self.state.file(file) else { return };
         let Some(open) = record.open(id).copied() else { return };
-        if !record.survives(&open, loss) {
+        let is_borrowed = record.handle(id).is_some_and(|handle| handle.stranded.is_some());
+        let is_stranded = loss == Loss::Server && record.can_be_stranded(id);
+        if !is_borrowed && !is_stranded && !record.survives(&open, loss) {
             self.close_open(file, id, None);
             return;
         }
+        self.detach(file, id);
+        if is_borrowed {
+            self.leave_stranded_open(file, id, loss);
+        } else if is_stranded {
+            self.strand(file, id);
+        }
+        // An oplock or a delegation was its session's only; a lease may be told elsewhere.
+        if let Some(own @ (HoldId::Oplock(_) | HoldId::Delegation(_))) = open.hold() {
+            self.forget_notice(file, own);
+            self.suspend_unanswerable(file, own);
+        }
+    }
+
+    /// Takes an open from its session, and starts its timeout.
+    pub(super) fn detach(&mut self, file: &FileKey, id: OpenId) {
+        let Some(open) = self.state.file(file).and_then(|record| record.open(id)).copied() else { return };
         self.leave_free_use(file, &open);
         let now = self.state.now();
         let mut edit = self.state.edit_file(file);
@@ -125,11 +148,6 @@ impl Step<'_> {
         }
         edit.set_session(id, None, open.client);
         edit.edit_handle(id, |handle| handle.until = Some(now.after(handle.timeout)));
-        // An oplock or a delegation was its session's only; a lease may be told elsewhere.
-        if let Some(own @ (HoldId::Oplock(_) | HoldId::Delegation(_))) = open.hold() {
-            self.forget_notice(file, own);
-            self.suspend_unanswerable(file, own);
-        }
     }
 
     /// The client of an open did not come back in time (MS-SMB2 3.3.6.2).
@@ -137,6 +155,9 @@ impl Step<'_> {
         let hash = self.state.index().adrift.get(&open).copied();
         let file = hash.and_then(|hash| self.state.file_of_open(open, hash)).map(crate::state::Keyed::key).cloned();
         let file = file.expect("an open with a deadline has a file");
+        if self.state.file(&file).is_some_and(|record| record.stranded(open).is_some()) {
+            return self.age_stranded(&file, open);
+        }
         if self.state.rule_level() >= OUTAGES_SINCE && self.state.is_quarantined(|| Scope::of_file(&file, None)) {
             // The client cannot go on during the quarantine, so its open must not time out.
             let now = self.state.now();
@@ -152,6 +173,11 @@ impl Step<'_> {
         let adrift: Vec<OpenId> = handles.filter(|(_, handle)| handle.until.is_some()).map(|(open, _)| open).collect();
         let now = self.state.now();
         for open in adrift {
+            if let Some(stranded) = self.state.file(file).and_then(|record| record.stranded(open)) {
+                self.set_stage(file, open, stranded.stage);
+                self.ask_if_needed(file, open);
+                continue;
+            }
             let extend =
                 |handle: &mut Handle| handle.until = handle.until.map(|until| until.after(waited).min(now.after(handle.timeout)));
             self.state.edit_file(file).edit_handle(open, extend);
@@ -183,6 +209,8 @@ impl Step<'_> {
             former_path: None,
             writes: Writes::Unstored,
             stays_tracked: false,
+            stranded: None,
+            locks_in_doubt: None,
         });
         let survival = if handle.is_persistent() { Survival::Persistent } else { Survival::Resilient };
         self.state.edit_file(&file).put_handle(open, Handle { survival: Some(survival), timeout, replayable: false, ..handle });

@@ -83,15 +83,15 @@ impl Step<'_> {
         if let Some(number) = self.state.intent_before(intent) {
             return Err(Wait::for_intent(number));
         }
-        let behind = self.recall_promises(id.server, |state| state.subjects_of_intent(intent));
-        if self.recall_for(id, Needs::of_intent(intent, self.state.rule_level())) || behind.is_some() {
-            return Err(behind.into());
-        }
         let file = &intent.file;
         let by = match intent.through {
             Some((_, open)) => Taker::through(self.state.file(file).and_then(|record| record.open(open)), parked),
             None => Taker::without_open(parked),
         };
+        let behind = self.recall_promises(id.server, |state| state.subjects_of_intent(intent));
+        if self.recall_for(id, Needs::of_intent(intent, self.state.rule_level()).asked_by(by.client)) || behind.is_some() {
+            return Err(behind.into());
+        }
         if let Some(replaced) = intent.replaced().filter(|replaced| replaced != file) {
             self.close_own_kept_opens(&replaced, by.client);
         }

@@ -43,6 +43,7 @@ impl Step<'_> {
         if self.is_replay(&file, asked.open, asked.sequence) {
             return Some(Ok(Outcome::Locked));
         }
+        self.drop_unknown_locks(&file, asked);
         let answer = self.attempt_lock(&file, asked, false);
         if answer.is_none() {
             let client = self.state.session(asked.session).expect("the session was just looked at").client;
@@ -152,7 +153,11 @@ impl Step<'_> {
                 return Err(Rejection::InvalidLockRange);
             }
             let locks = self.state.file(&file).and_then(File::locks);
-            let number = locks.and_then(|locks| locks.exactly(owner, *range)).ok_or(Rejection::RangeNotLocked)?;
+            let number = match locks.and_then(|locks| locks.exactly(owner, *range)) {
+                Some(number) => number,
+                None if self.state.file(&file).is_some_and(|record| record.may_repeat_unlock(asked.open)) => continue,
+                None => return Err(Rejection::RangeNotLocked),
+            };
             self.state.edit_file(&file).remove_lock(number);
             self.wake.insert(file.clone());
         }

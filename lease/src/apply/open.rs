@@ -99,7 +99,7 @@ impl Step<'_> {
     /// run.
     fn attempt(&mut self, id: RequestId, opening: Opening<'_>, client: ClientGuid, parked: bool) -> Result<Answer, Wait> {
         let open = opening.open;
-        let mut needs = Needs::of_open(open);
+        let mut needs = Needs::of_open(open).asked_by(Some(client));
         needs.lease = open.lease.map(|lease| (client, lease.key));
         if parked && open.created && open.file.stream.is_none() {
             // Another client may have opened the new file early while this request has waited.
@@ -137,7 +137,11 @@ impl Step<'_> {
             file.map_or(Ok(()), |file| within_limits(file, open, state.rule_level()))?;
             state.check_streams(open)?;
             let Some(file) = file else { return Ok(Demands::default()) };
-            demands_of_open(file, open, file.own(Some(client), own))
+            let mut demands = demands_of_open(file, open, file.own(Some(client), own))?;
+            if open.delete_on_close {
+                demands.ask_about_stranded(file);
+            }
+            Ok(demands)
         });
         let waits = match taken {
             Err(rejection) => return Ok(Err(rejection)),

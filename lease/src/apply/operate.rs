@@ -59,7 +59,7 @@ impl Step<'_> {
         let behind =
             self.recall_promises(id.server, |state| state.subjects_of_operation(file, state.folder_of(file, open), operation));
         let is_quarantined = self.state.is_quarantined(|| Scope::of_operation(file, operation));
-        if self.recall_for(id, Needs::of_operation(file, operation)) || behind.is_some() || is_quarantined {
+        if self.recall_for(id, Needs::of_operation(file, operation).asked_by(by.client)) || behind.is_some() || is_quarantined {
             return self.state.room_in_line(file, by.client).err().filter(|_| !parked).map(Err).ok_or(behind);
         }
         if *operation == (Operation::Dispose { delete: true }) {

@@ -24,7 +24,7 @@ impl Step<'_> {
         let breaking: Vec<HoldId> = self.state.index().breaking_of(client).collect();
         for lease in breaking {
             let Some(file) = self.state.file_of_hold(lease).map(|file| file.key().clone()) else { continue };
-            if let Some(to) = route {
+            if let Some(to) = self.state.file(&file).and_then(|record| self.state.route_of(record, lease)) {
                 let mut hold = hold_of(self, &file, lease);
                 if let Some(breaking) = hold.breaking().copied().filter(|_| Mutation::TimeBeginsAgain.is_on()) {
                     hold.standing = Standing::Breaking(breaking.due(Some(self.ack_by(&file, lease))));

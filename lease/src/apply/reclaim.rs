@@ -11,9 +11,9 @@ use crate::caching::Caching;
 use crate::command::{Disposition, DurableRequest, LeaseRequest, LeaseRequestV2, Open};
 use crate::custody::{Folder, Seal};
 use crate::fencing::Writes;
-use crate::id::{ClientGuid, Epoch, FileKey, OpenId, RequestId, ServerId};
-use crate::limits::DURABLE_TIMEOUT_MAX;
-use crate::mutation::FirmMutation;
+use crate::id::{ClientGuid, Epoch, FileId, FileKey, OpenId, RequestId, ServerId};
+use crate::limits::{DURABLE_TIMEOUT_MAX, RECLAIMS_AWAITED};
+use crate::mutation::{FailoverMutation, FirmMutation};
 use crate::oplock::OplockLevel;
 use crate::outcome::{Outcome, Rejection};
 use crate::promise::Subject;
@@ -52,7 +52,26 @@ impl Step<'_> {
     /// not lend the folder meanwhile, because it has to see each use of a file.
     pub(super) fn keep_for_orphans(&mut self, folder: Folder, custody: Custody) {
         self.state.set_custody(folder, Some(Custody { until: Some(self.state.now().after(DURABLE_TIMEOUT_MAX)), ..custody }));
-        self.state.edit_firm(folder, |firm| firm.stage = FirmStage::Ended);
+        if self.state.custody_record(folder).and_then(|custody| custody.firm.as_ref()).is_some_and(|firm| firm.awaits_reclaims) {
+            self.wake.extend(self.state.lines_needing(folder).cloned());
+        }
+        self.state.edit_firm(folder, |firm| {
+            firm.stage = FirmStage::Ended;
+            firm.awaits_reclaims = false;
+        });
+    }
+
+    /// Keeps a custody that has just ended. The table cannot break the lease of an orphan, so other
+    /// clients first wait for the reclaims.
+    pub(super) fn await_reclaims(&mut self, folder: Folder, custody: Custody) {
+        if custody.firm.as_ref().is_none_or(|firm| firm.clients.is_empty()) || FailoverMutation::AwaitsNoReclaims.is_on() {
+            return self.keep_for_orphans(folder, custody);
+        }
+        self.state.set_custody(folder, Some(Custody { until: Some(self.state.now().after(RECLAIMS_AWAITED)), ..custody }));
+        self.state.edit_firm(folder, |firm| {
+            firm.stage = FirmStage::Ended;
+            firm.awaits_reclaims = true;
+        });
     }
 
     pub(super) fn expire_orphans(&mut self, folder: Folder, custody: Custody) {
@@ -68,7 +87,7 @@ impl Step<'_> {
     pub(super) fn renew_orphans(&mut self, server: ServerId) {
         let ended = self.state.custodies().filter(|(_, custody)| custody.server == server && custody.is_in(FirmStage::Ended));
         for (folder, custody) in ended.map(|(folder, custody)| (folder, custody.clone())).collect::<Vec<_>>() {
-            self.keep_for_orphans(folder, custody);
+            self.await_reclaims(folder, custody);
         }
     }
 
@@ -79,7 +98,10 @@ impl Step<'_> {
                 |custody: &Custody| custody.firm.as_ref().is_some_and(|firm| firm.has_to_note(FileUse::new(file, needs.lease)));
             let folders = self.state.custodies_for(needs).filter(|(_, custody, _)| has_orphan(custody));
             for folder in folders.map(|(folder, ..)| folder).collect::<Vec<_>>() {
-                self.state.edit_firm(folder, |firm| firm.note(FileUse::new(file, needs.lease)));
+                self.state.edit_firm(folder, |firm| {
+                    firm.note(FileUse::new(file, needs.lease));
+                    firm.has_rivals |= firm.is_rival(needs.client) && file != FileId::default();
+                });
             }
         }
     }

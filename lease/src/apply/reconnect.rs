@@ -7,11 +7,14 @@ use super::breaks::hold_of;
 use super::grant::granted;
 use crate::caching::Caching;
 use crate::command::{LeaseRequest, Reconnect};
-use crate::id::{ClientGuid, FileKey, OpenId, RequestId, SessionId};
+use crate::id::{ClientGuid, FileKey, OpenId, RequestId, ServerId, SessionId};
+use crate::levels::STRANDED_OPENS_SINCE;
 use crate::oplock::OplockLevel;
 use crate::outcome::{Grant, Outcome, Rejection};
 use crate::range::LockOwner;
-use crate::state::{Answer, Deleting, File, Handle, HoldId, Keyed, Locks, News, OpenRecord, Standing, State, Survival};
+use crate::state::{
+    Answer, Deleting, File, Handle, HoldId, Keyed, Locks, News, OpenRecord, Standing, State, StrandedStage, Survival,
+};
 
 /// Whether two users are the same: nobody in particular is nobody else.
 pub(super) fn same_user(one: Option<&Arc<str>>, other: Option<&Arc<str>>) -> bool {
@@ -31,20 +34,33 @@ fn fits_lease(file: &File, open: &OpenRecord, client: ClientGuid, context: Optio
 }
 
 /// Whether a reconnect means this open, by all that makes it one that is not there if it does not fit (LS-164, LS-166).
-fn check_open(file: &File, open: &OpenRecord, handle: &Handle, client: ClientGuid, asked: &Reconnect) -> Result<(), Rejection> {
+fn check_open(
+    file: &File,
+    open: &OpenRecord,
+    handle: &Handle,
+    client: ClientGuid,
+    asked: &Reconnect,
+    rule_level: u32,
+) -> Result<(), Rejection> {
     let none = Err(Rejection::NoSuchDurableOpen);
     let named = match asked.create_guid {
         // What was never given a name has the empty one (MS-SMB2 3.3.5.9.6), which a context of version 2 can say.
         Some(guid) => handle.create_guid.unwrap_or_default() == guid,
         None => !handle.is_persistent(),
     };
+    if rule_level >= STRANDED_OPENS_SINCE && handle.is_of_linux() && (handle.stranded.is_some() || asked.persistent) {
+        // Linux sends what its mount and its inode have now, which may differ from what it was granted.
+        let is_kept = handle.stranded.is_some() || handle.outlives_caching() || file.handle_caching(open).is_some();
+        return if named && is_kept && open.client == client { Ok(()) } else { none };
+    }
     if !named || handle.survival.is_none() || handle.is_persistent() && !asked.persistent {
         return none;
     }
     if asked.persistent && !handle.is_persistent() {
         return Err(Rejection::InvalidParameter);
     }
-    let caches_handle = handle.survival != Some(Survival::Durable) || file.handle_caching(open).is_some();
+    let caches_handle =
+        handle.survival != Some(Survival::Durable) || handle.stranded.is_some() || file.handle_caching(open).is_some();
     if caches_handle && fits_lease(file, open, client, asked.lease) { Ok(()) } else { none }
 }
 
@@ -57,14 +73,16 @@ fn check_path(file: &File, open: &OpenRecord, asked: &Reconnect) -> Result<(), R
 impl State {
     /// The open without a session that a reconnect names: by its id, or by its CreateGuid if that is not known (LS-166).
     fn adrift(&self, asked: &Reconnect) -> Option<(&File, &OpenRecord)> {
+        if let Some(borrowed) = asked.open.and_then(|open| self.borrowed_open(asked.session, open)) {
+            return Some(borrowed);
+        }
         let by_id = asked.open.filter(|open| self.index().adrift.contains_key(open));
         let open = by_id.or_else(|| {
             let unknown = asked.persistent && asked.open.is_none_or(|open| open.get() == 0 || open.get() > self.meta().opens);
             let guid = asked.create_guid.filter(|_| unknown)?;
             self.called(guid).map(|(_, open)| open.id).find(|open| self.index().adrift.contains_key(open))
         })?;
-        let file = self.file_of_open(open, *self.index().adrift.get(&open)?)?;
-        Some((file, file.open(open)?))
+        self.adrift_open(open)
     }
 
     /// The file of the open that a reconnect names, and the paths by which its client may know it.
@@ -77,12 +95,21 @@ impl State {
     }
 
     fn reconnectable(&self, client: ClientGuid, asked: &Reconnect) -> Result<(FileKey, OpenId), Rejection> {
-        let (file, open) = self.adrift(asked).ok_or(Rejection::NoSuchDurableOpen)?;
+        let Some((file, open)) = self.adrift(asked) else {
+            let is_lost = asked.open.is_some_and(|open| self.has_lost(client, open));
+            return Err(if is_lost { Rejection::FileForcedClosed } else { Rejection::NoSuchDurableOpen });
+        };
         let handle = file.handle(open.id).ok_or(Rejection::NoSuchDurableOpen)?;
-        check_open(file, open, handle, client, asked)?;
-        check_path(file, open, asked)?;
+        check_open(file, open, handle, client, asked, self.rule_level())?;
+        // Another client may have renamed the file of a stranded open.
+        if handle.stranded.is_none() {
+            check_path(file, open, asked)?;
+        }
         if !same_user(handle.owner.as_ref(), self.user(asked.session).as_ref()) {
             return Err(Rejection::AccessDenied);
+        }
+        if handle.stranded.is_some_and(|stranded| stranded.stage == StrandedStage::Lost) {
+            return Err(Rejection::FileForcedClosed);
         }
         Ok((file.key().clone(), open.id))
     }
@@ -100,24 +127,61 @@ impl Step<'_> {
             Ok(found) => found,
             Err(rejection) => return Some(Err(rejection)),
         };
+        let unheard = self.unheard_break(id.server, &file, open);
         self.take_back(&file, open, asked.session, client);
         self.catch_up(&file, open, asked.lease);
-        let record = self.state.file(&file);
-        let durable = record.and_then(|record| record.handle(open)).and_then(Handle::durable);
-        let before = record.and_then(|record| record.opened_as(open)).map(Box::new);
-        let (durable, before) = durable.zip(before).expect("only what survives can be taken back");
-        let (lease, oplock) = self.caching_of(&file, open);
         // The client has to have its handle back before it is told that it loses caching.
-        self.reply(id, Ok(Outcome::Reconnected { open, lease, oplock, durable, before }));
-        self.tell_waiting(&file, open);
+        self.reply(id, Ok(self.reconnected(&file, open)));
+        match unheard {
+            Some(hold) => self.repeat_break(&file, hold),
+            None => self.tell_waiting(&file, open),
+        }
         None
+    }
+
+    /// The hold of an open without a session, if its client may not have acted on a running break.
+    pub(super) fn unheard_break(&self, server: ServerId, file: &FileKey, open: OpenId) -> Option<HoldId> {
+        let record = self.state.file(file)?;
+        let hold = record.hold(record.open(open)?.hold()?)?;
+        hold.breaking()?;
+        let is_of_linux = record.handle(open).is_some_and(Handle::is_of_linux);
+        let is_first = record.opens_under(hold.id).all(|other| other.session.is_none());
+        (self.state.strands_opens(server) && !hold.id.is_delegation() && (is_of_linux || is_first)).then_some(hold.id)
+    }
+
+    /// The answer for a session that has got an open back.
+    pub(super) fn reconnected(&self, file: &FileKey, open: OpenId) -> Outcome {
+        let record = self.state.file(file).expect("an open has a file");
+        let handle = record.handle(open).expect("only an open with a handle is kept");
+        let durable = handle.durable().expect("only what survives can be taken back");
+        let before = Box::new(record.opened_as(open).expect("the open has a handle"));
+        let (mut lease, oplock) = self.caching_of(file, open);
+        if let Some(lease) = &mut lease
+            && lease.state.writes()
+            && self.state.keeps_for_linux(handle.options)
+            && record.locks().is_none()
+        {
+            // Linux reconnects to write its cache back during a break. If the answer says that the
+            // break runs, Linux never sends the locks that it has cached. Without that flag it
+            // refuses the first break, and sends its locks at the repeated one.
+            lease.breaking = false;
+        }
+        Outcome::Reconnected { open, lease, oplock, durable, before }
     }
 
     /// Gives an open that waits for its client to a session.
     pub(super) fn take_back(&mut self, file: &FileKey, open: OpenId, session: SessionId, client: ClientGuid) {
+        if self.state.file(file).is_some_and(|record| record.stranded(open).is_some()) {
+            self.note_reconnect(client);
+            // Requests may wait for this sign of the client.
+            self.wake.insert(file.clone());
+        }
         let mut edit = self.state.edit_file(file);
         edit.set_session(open, Some(session), client);
-        edit.edit_handle(open, |handle| handle.until = None);
+        edit.edit_handle(open, |handle| {
+            handle.until = None;
+            handle.stranded = None;
+        });
         self.give_up_reads(file, open);
     }
 

@@ -16,7 +16,7 @@ fn repeats(open: &Open, known: &OpenRecord, handle: &Handle) -> Result<(), Rejec
 
 impl State {
     /// The opens that a client calls this: one, unless several clients have come to the same name.
-    pub(super) fn called(&self, guid: CreateGuid) -> impl Iterator<Item = (&File, &OpenRecord)> {
+    pub(crate) fn called(&self, guid: CreateGuid) -> impl Iterator<Item = (&File, &OpenRecord)> {
         let known = self.index().create_guids.range((guid, OpenId::new(0))..=(guid, OpenId::new(u64::MAX)));
         known.filter_map(|((_, open), hash)| {
             let file = self.file_of_open(*open, *hash)?;
@@ -107,6 +107,7 @@ impl Step<'_> {
     pub(super) fn replay(&mut self, id: RequestId, open: &Open, client: ClientGuid) -> Result<bool, Rejection> {
         let Some((file, known)) = self.state.carried_out(open, client)? else { return Ok(false) };
         let adrift = self.state.index().adrift.contains_key(&known);
+        let unheard = self.unheard_break(id.server, &file, known);
         if adrift {
             self.take_back(&file, known, open.session, client);
         }
@@ -117,8 +118,10 @@ impl Step<'_> {
         let before = record.and_then(|record| record.opened_as(known)).map(Box::new);
         let durable = durable.filter(|durable| durable.persistent || lease.is_some() || open.oplock == OplockLevel::Batch);
         self.reply(id, Ok(Outcome::Opened { open: known, lease, oplock, delegation: None, durable, before }));
-        if adrift {
-            self.tell_waiting(&file, known);
+        match unheard {
+            _ if !adrift => {}
+            Some(hold) => self.repeat_break(&file, hold),
+            None => self.tell_waiting(&file, known),
         }
         Ok(true)
     }

@@ -36,7 +36,10 @@ impl Step<'_> {
 
     fn try_again(&mut self, file: &FileKey, parked: Parked) {
         let request: RequestId = parked.request;
-        match self.attempt_parked(file, &parked) {
+        self.retried_ticket = Some(parked.ticket);
+        let attempted = self.attempt_parked(file, &parked);
+        self.retried_ticket = None;
+        match attempted {
             Ok(answer) => {
                 self.state.remove_parked(request);
                 self.settle_claims();

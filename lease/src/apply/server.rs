@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::Step;
-use super::handle::Loss;
 use crate::address::Addresses;
 use crate::command::Request;
 use crate::id::{Incarnation, NoticeNumber, RequestId, Sequence, ServerId, SessionId};
@@ -54,6 +53,7 @@ impl Step<'_> {
                 notices,
                 uses_freely: false,
                 uses_intents: false,
+                strands_opens: false,
                 node_removed,
                 addresses,
                 returning: BTreeMap::new(),
@@ -147,7 +147,7 @@ impl Step<'_> {
             self.forget_returns(server);
         }
         if !Mutation::DeadServerKeepsOpens.is_on() {
-            self.end_sessions(&sessions, Loss::Connection);
+            self.end_sessions(&sessions, self.state.loss_by(server));
         }
         // What waits now belongs to no session, but to the server itself.
         let incarnation = self.state.server(server).map_or_else(Incarnation::default, |server| server.incarnation);

@@ -8,6 +8,7 @@ use super::handle::Loss;
 use super::reconnect::same_user;
 use crate::effect::Route;
 use crate::id::{ClientGuid, ConnectionId, OpenId, RequestId, SessionId};
+use crate::levels::STRANDED_OPENS_SINCE;
 use crate::limits::{CONNECTIONS_PER_CLIENT_MAX, SESSIONS_PER_SERVER_MAX, USER_BYTES_MAX};
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::state::{Answer, Keyed, Session};
@@ -47,7 +48,9 @@ impl Step<'_> {
         let same_user = |previous: &SessionId| lives(*previous) && same_user(self.state.user(*previous).as_ref(), user);
         if let Some(previous) = previous.filter(same_user) {
             // A client that comes to another server may have left one that hangs.
+            let mut loss = Loss::Connection;
             if self.session_of(id, previous).is_err() {
+                loss = self.state.session(previous).map_or(loss, |known| self.state.loss_by(known.server()));
                 self.doubt(&[previous]);
                 self.quarantine_sessions(&[previous]);
             }
@@ -55,7 +58,7 @@ impl Step<'_> {
                 self.given_up.insert(previous);
                 self.quarantine_unstored(previous);
             }
-            self.end_sessions(&[previous], Loss::Connection);
+            self.end_sessions(&[previous], loss);
         }
         let session = chosen.unwrap_or_else(|| SessionId::new(self.state.meta().sessions + 1));
         if chosen.is_none() {
@@ -74,10 +77,10 @@ impl Step<'_> {
         Ok(Outcome::SessionEnded)
     }
 
-    pub(super) fn disconnect(&mut self, id: RequestId, connection: ConnectionId) -> Outcome {
+    pub(super) fn disconnect(&mut self, id: RequestId, connection: ConnectionId, loss: Loss) -> Outcome {
         let sessions: Vec<SessionId> = self.state.index().sessions_of(id.server, Some(connection)).collect();
         self.given_up.extend(&sessions);
-        self.end_sessions(&sessions, Loss::Connection);
+        self.end_sessions(&sessions, loss);
         Outcome::Disconnected
     }
 
@@ -91,7 +94,11 @@ impl Step<'_> {
     /// their client; then
     /// clients that lost the connection on which they are told things are told on the next.
     pub(super) fn end_sessions(&mut self, sessions: &[SessionId], loss: Loss) {
+        self.leave_stranded_opens(sessions, loss);
         for session in sessions {
+            if self.state.rule_level() >= STRANDED_OPENS_SINCE {
+                self.doubt_locks(*session);
+            }
             let parked: Vec<RequestId> = self.state.index().parked_of(*session).collect();
             for request in parked {
                 self.end_parked(request);

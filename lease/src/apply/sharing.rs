@@ -23,7 +23,7 @@ pub(super) fn demands_of_open(file: &File, open: &Open, own: Own) -> Result<Dema
         }
     }
     let conflicting = demands_of_sharing(file, own, access, open.share)?;
-    if conflicting.waits || access.is_stat_beside_oplocks() {
+    if conflicting.waits || !conflicting.blockers.is_empty() || access.is_stat_beside_oplocks() {
         return Ok(conflicting);
     }
     let anything_to_take = match reason {
@@ -60,7 +60,8 @@ pub(super) fn demands_of_sharing(file: &File, own: Own, access: Access, share: S
         let hold = other.hold().or_else(|| file.own(Some(other.client), None).delegation);
         let hold = hold.filter(|hold| !own.has(*hold)).and_then(|hold| file.hold(hold));
         let Some(hold) = hold.filter(|hold| hold.delays(Reason::Handle)) else {
-            return Err(Rejection::SharingViolation);
+            demands.refuse_for(file, other.id, Rejection::SharingViolation)?;
+            continue;
         };
         demands.ask(file, hold, Reason::Handle);
     }

@@ -17,6 +17,11 @@ impl State {
         timeouts.max().unwrap_or(settings.break_timeout)
     }
 
+    /// How long the client of an open has for a break, whether or not the open has a lease.
+    pub(super) fn time_for_break(&self, file: &File, open: &OpenRecord) -> Duration {
+        self.timeout_of(file, open, open.hold().unwrap_or(HoldId::Oplock(open.id)))
+    }
+
     fn timeout_of(&self, file: &File, open: &OpenRecord, hold: HoldId) -> Duration {
         let (all, share) = (self.settings(), self.share(open.share_id));
         let persistent = file.handle(open.id).is_some_and(Handle::is_persistent);

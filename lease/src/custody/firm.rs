@@ -27,6 +27,18 @@ pub enum EarlyCommand {
         /// True if the server will make, write, rename or delete files there.
         for_changes: bool,
     },
+    /// A `Borrow` that names a client which will get durable opens early (rule level 27). If the
+    /// server is lost, other clients wait a moment for that client's reclaims.
+    BorrowForClient {
+        /// The folder.
+        folder: Folder,
+        /// The folder's path.
+        path: Arc<str>,
+        /// True if the server will make, write, rename or delete files there.
+        for_changes: bool,
+        /// The client.
+        client: ClientGuid,
+    },
     /// The server reports the changes of names that it has answered early.
     Report(EarlyNames),
     /// A client wants back a durable open that its last server has not recorded. On success the
@@ -80,7 +92,7 @@ impl Sealer {
 impl fmt::Display for EarlyCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            EarlyCommand::Borrow { folder, for_changes, .. } => {
+            EarlyCommand::Borrow { folder, for_changes, .. } | EarlyCommand::BorrowForClient { folder, for_changes, .. } => {
                 write!(f, "borrow {} for {}", folder.key(), if *for_changes { "changes" } else { "reading" })
             }
             EarlyCommand::Report(EarlyNames { made, lost }) => {

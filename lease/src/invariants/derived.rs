@@ -10,7 +10,7 @@ pub(super) fn indexes_match_records(state: &State) -> Result<(), Violation> {
     for session in state.sessions() {
         index.add_session(session);
     }
-    state.clients().for_each(|client| index.add_lapses(client));
+    state.clients().for_each(|client| index.add_client(client));
     for (period, until) in state.periods() {
         index.deadlines.insert((until, crate::state::Deadline::Period(period)));
     }

@@ -10,6 +10,7 @@ pub(super) mod intent;
 pub(super) mod lock;
 pub(super) mod parked;
 pub(super) mod settings;
+pub(super) mod stranded;
 
 use prost::Message;
 
@@ -177,6 +178,7 @@ fn server(part: &Server) -> wire::Server {
         notices,
         uses_freely,
         uses_intents,
+        strands_opens,
         node_removed,
         addresses,
         returning: _,
@@ -192,6 +194,7 @@ fn server(part: &Server) -> wire::Server {
         notices: notices.get(),
         uses_freely: *uses_freely,
         uses_intents: *uses_intents,
+        strands_opens: *strands_opens,
         node_removed: *node_removed,
         addresses: addresses::to_wire(addresses),
     }
@@ -205,14 +208,27 @@ fn custody(Custody { server, incarnation, first_open, recorded, until, firm }: &
         first_open: first_open.get(),
         recorded: recorded.clone(),
         until: until.map(LogTime::as_millis),
-        firm: firm.clone().map(|Firm { path, for_changes, stage, has_orphans, used, has_lost_writes }| {
-            let stage = match stage {
-                FirmStage::Lent => 0,
-                FirmStage::Overdue => 1,
-                FirmStage::Ended => 2,
-            };
-            wire::Firm { path: path.to_string(), for_changes, stage, has_orphans, used, has_lost_writes }
-        }),
+        firm: firm.clone().map(
+            |Firm { path, for_changes, stage, has_orphans, used, has_lost_writes, clients, awaits_reclaims, has_rivals }| {
+                let stage = match stage {
+                    FirmStage::Lent => 0,
+                    FirmStage::Overdue => 1,
+                    FirmStage::Ended => 2,
+                };
+                let clients = clients.into_iter().map(|client| guid(client.to_bytes())).collect();
+                wire::Firm {
+                    path: path.to_string(),
+                    for_changes,
+                    stage,
+                    has_orphans,
+                    used,
+                    has_lost_writes,
+                    clients,
+                    awaits_reclaims,
+                    has_rivals,
+                }
+            },
+        ),
     }
 }
 
@@ -225,7 +241,13 @@ fn client(part: &Client) -> wire::Client {
     let connections =
         part.connections().iter().map(|&Connection { route: to, deaf }| wire::Connection { route: Some(route(to)), deaf });
     let lapses = part.lapses().map(|Lapses { count, barred, until }| wire::Lapses { count, barred, until: until.as_millis() });
-    wire::Client { version: wire::VERSION, connections: connections.collect(), lapses }
+    wire::Client {
+        version: wire::VERSION,
+        connections: connections.collect(),
+        lapses,
+        reconnected_at: part.reconnected_at.as_millis(),
+        lost_opens: part.lost_opens().map(stranded::lost_opens),
+    }
 }
 
 fn session(part: &Session) -> wire::Session {

@@ -8,6 +8,7 @@ mod answer;
 mod custody;
 mod locks;
 mod parked;
+mod stranded;
 
 use prost::Message;
 
@@ -18,6 +19,7 @@ pub(super) use locks::{Lock, NfsOwner, Range, Replays};
 pub(super) use parked::{
     App, DurableRequest, LeaseRequest, Parked, ParkedAccess, ParkedLock, ParkedNfsLock, ParkedOpen, ParkedOperation,
 };
+pub(super) use stranded::{LostOpens, Stranded};
 
 /// The version of every record of this program.
 pub(super) const VERSION: u32 = 1;
@@ -121,6 +123,8 @@ pub(super) struct Server {
     pub(super) node_removed: bool,
     #[prost(bool, tag = "10")]
     pub(super) uses_intents: bool,
+    #[prost(bool, tag = "11")]
+    pub(super) strands_opens: bool,
 }
 
 /// A promise to a server.
@@ -171,6 +175,10 @@ pub(super) struct Client {
     pub(super) connections: Vec<Connection>,
     #[prost(message, optional, tag = "3")]
     pub(super) lapses: Option<Lapses>,
+    #[prost(uint64, tag = "4")]
+    pub(super) reconnected_at: u64,
+    #[prost(message, optional, tag = "5")]
+    pub(super) lost_opens: Option<LostOpens>,
 }
 
 /// That breaks of a client timed out.
@@ -318,6 +326,10 @@ pub(super) struct Handle {
     pub(super) doubted_server: u64,
     #[prost(bool, tag = "15")]
     pub(super) stays_tracked: bool,
+    #[prost(message, optional, tag = "16")]
+    pub(super) stranded: Option<Stranded>,
+    #[prost(uint64, optional, tag = "17")]
+    pub(super) locks_in_doubt: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -72,7 +72,8 @@ impl State {
         if let Some(number) = parked.intent {
             return self.awaits_intent(number, parked);
         }
-        let behind = |hash: u64| self.files.with_hash(hash).any(|other| other.breaks_up_to(parked.after));
+        let behind =
+            |hash: u64| self.files.with_hash(hash).any(|other| other.breaks_up_to(parked.after) || other.has_asked_opens());
         let returned = || match parked.waiting {
             Waiting::Open(_) | Waiting::Lock(_) | Waiting::NfsLock(_) => {
                 !self.awaits_return_since(file.key(), Some(parked.request.server), parked.after)
@@ -80,6 +81,7 @@ impl State {
             Waiting::Operation { .. } | Waiting::Access(_) | Waiting::Intent(_) => true,
         };
         file.blocks(parked)
+            || file.has_asked_opens()
             || parked.behind.is_some_and(behind)
             || !returned()
             || self.awaits_folder(file, parked)

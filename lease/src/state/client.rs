@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::effect::Route;
 use crate::id::{ClientGuid, ServerId, SessionId};
+use crate::state::LostOpens;
 use crate::state::table::Keyed;
 use crate::time::LogTime;
 
@@ -26,13 +27,16 @@ pub(crate) struct Lapses {
     pub(crate) until: LogTime,
 }
 
-/// An SMB client: its connections to all servers of the cluster, oldest first. One without connections is not known, unless breaks timed out
-/// and that is not forgotten.
+/// An SMB client: its connections to all servers of the cluster, oldest first. One without connections is not known, unless the table
+/// remembers its lapses or its lost opens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Client {
     id: ClientGuid,
     connections: Vec<Connection>,
     lapses: Option<Lapses>,
+    /// When the client last came back to a share or reconnected a stranded open (rule level 27).
+    pub(crate) reconnected_at: LogTime,
+    pub(crate) lost_opens: Option<Box<LostOpens>>,
 }
 
 impl Keyed for Client {
@@ -46,12 +50,16 @@ impl Keyed for Client {
 impl Client {
     /// A client with these connections, oldest first.
     pub(crate) fn new(id: ClientGuid, connections: Vec<Connection>, lapses: Option<Lapses>) -> Client {
-        Client { id, connections, lapses }
+        Client { id, connections, lapses, reconnected_at: LogTime::ZERO, lost_opens: None }
     }
 
     /// Whether nothing is left of it that would have to be known.
     pub(super) fn is_over(&self) -> bool {
-        self.connections.is_empty() && self.lapses.is_none()
+        self.connections.is_empty() && self.lapses.is_none() && self.lost_opens.is_none()
+    }
+
+    pub(crate) fn lost_opens(&self) -> Option<&LostOpens> {
+        self.lost_opens.as_deref()
     }
 
     pub(crate) fn lapses(&self) -> Option<Lapses> {

@@ -116,7 +116,7 @@ impl FileEdit<'_> {
     }
 
     /// Takes out what an open has locked, and what is known of its sequences.
-    fn remove_locks_of(&mut self, open: OpenId) {
+    pub(crate) fn remove_locks_of(&mut self, open: OpenId) {
         let locks: Vec<u64> = self.file.locks().into_iter().flat_map(|locks| locks.of(LockOwner::Open(open))).collect();
         for lock in locks {
             self.remove_lock(lock);

@@ -10,7 +10,7 @@ use super::custody::{ENTERS, OPENS_LOOKED_AT};
 use crate::caching::Caching;
 use crate::command::{Access, Disposition, Open, Share};
 use crate::custody::{EarlyCommand, Folder};
-use crate::id::{ClientGuid, FileId, LeaseKey, ServerId};
+use crate::id::{ClientGuid, FileId, LeaseKey, OpenId, ServerId};
 use crate::levels::FIRM_CUSTODY_SINCE;
 use crate::state::{Custody, File, HoldId, OpenRecord, Own, Role, Session, Standing, State};
 
@@ -19,6 +19,7 @@ const USED_FILES_MAX: usize = 2048;
 
 /// The part of a [`Custody`] that only a firm one has.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(crate) struct Firm {
     pub(crate) path: Arc<str>,
     pub(crate) for_changes: bool,
@@ -30,6 +31,12 @@ pub(crate) struct Firm {
     pub(crate) used: Vec<u64>,
     /// True if the unrecorded opens may have lost writes.
     pub(crate) has_lost_writes: bool,
+    /// The clients that may have got durable opens early (rule level 27).
+    pub(crate) clients: Vec<ClientGuid>,
+    /// The custody has just ended, and other clients wait for the reclaims of those clients.
+    pub(crate) awaits_reclaims: bool,
+    /// Another client has used a file of the folder since `has_orphans` became true.
+    pub(crate) has_rivals: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,7 +63,22 @@ impl FileUse {
 
 impl Firm {
     pub(crate) fn new(path: Arc<str>, for_changes: bool) -> Firm {
-        Firm { path, for_changes, stage: FirmStage::Lent, has_orphans: false, used: Vec::new(), has_lost_writes: false }
+        Firm {
+            path,
+            for_changes,
+            stage: FirmStage::Lent,
+            has_orphans: false,
+            used: Vec::new(),
+            has_lost_writes: false,
+            clients: Vec::new(),
+            awaits_reclaims: false,
+            has_rivals: false,
+        }
+    }
+
+    /// True if a request of this client could meet the orphan of another client.
+    pub(crate) fn is_rival(&self, client: Option<ClientGuid>) -> bool {
+        self.clients.iter().any(|named| Some(*named) != client)
     }
 
     /// The noted uses of the same file. None if the custody has no orphans, or has had too many
@@ -90,7 +112,7 @@ impl Firm {
     }
 }
 
-fn folder_of(path: &str) -> &str {
+pub(crate) fn folder_of(path: &str) -> &str {
     path.rsplit_once('\\').map_or("", |(folder, _)| folder)
 }
 
@@ -164,6 +186,13 @@ impl State {
     fn has_other_maker(&self, folder: Folder, server: ServerId) -> bool {
         let mut intents = self.intents_with(folder.key().behind(), Role::Creating);
         intents.any(|(_, granted)| granted.request.is_some_and(|request| request.server != server))
+    }
+
+    /// True if this open is an orphan, and another client may have used its file.
+    #[doc(hidden)]
+    pub fn is_contested_orphan(&self, open: OpenId) -> bool {
+        let has_rivals = |custody: &Custody| custody.firm.as_ref().is_some_and(|firm| firm.has_rivals);
+        self.custodies().any(|(_, custody)| has_rivals(custody) && custody.with_recorded(open).is_some())
     }
 
     /// True if clients may still reclaim opens in this folder.

@@ -10,7 +10,7 @@ use crate::fencing::Writes;
 use crate::id::{CreateGuid, OpenId};
 use crate::outcome::{CreateAction, Durable, OpenedAs};
 use crate::state::hold::{Hold, HoldId};
-use crate::state::{File, Keyed as _, OpenRecord};
+use crate::state::{File, Keyed as _, OpenRecord, Stranded, StrandedStage};
 use crate::time::LogTime;
 use crate::vocabulary::Features;
 
@@ -54,6 +54,11 @@ pub(crate) struct Handle {
     /// The table tracked `writes` when the share became continuously available, and goes on
     /// tracking them (rule level 22).
     pub(crate) stays_tracked: bool,
+    /// Set from a failover until the client reconnects the open (rule level 27).
+    pub(crate) stranded: Option<Stranded>,
+    /// Set by the first failover of a Linux client's open. That client may have missed the answer
+    /// to any lock with a number up to this one.
+    pub(crate) locks_in_doubt: Option<u64>,
 }
 
 impl Handle {
@@ -87,6 +92,7 @@ pub(crate) enum Untold {
     Waits,
     /// A persistent open has a session still, but none of its client's connections takes notifications. The clock runs, or who waits would have
     /// nothing that ends it. The same holds for an NFS client that is between two servers: it goes on using its delegation.
+    /// And it holds for a stranded open.
     RunsOut,
     /// It is gone: nobody has a right to be asked.
     Lost,
@@ -98,6 +104,18 @@ pub(crate) struct Handles {
     all: BTreeMap<OpenId, Handle>,
     /// The persistent opens that wait for their clients. Each new open of the file asks for them.
     persistent_adrift: BTreeSet<OpenId>,
+    /// The stranded opens that no session has borrowed.
+    pub(super) stranded: BTreeSet<OpenId>,
+    /// Those of them whose clients have to answer now. Requests that wait for the file wait for them too.
+    pub(super) asked: BTreeSet<OpenId>,
+}
+
+fn set_member(set: &mut BTreeSet<OpenId>, open: OpenId, is_member: bool) {
+    if is_member {
+        set.insert(open);
+    } else {
+        set.remove(&open);
+    }
 }
 
 impl File {
@@ -133,7 +151,9 @@ impl File {
         let persistent = |id: OpenId| self.handle(id).is_some_and(Handle::is_persistent);
         if self.awaits_holder(hold) {
             Untold::Waits
-        } else if self.is_lasting_delegation(hold) || self.opens_under(hold).any(|open| persistent(open.id)) {
+        } else if self.is_lasting_delegation(hold)
+            || self.opens_under(hold).any(|open| persistent(open.id) || self.stranded(open.id).is_some())
+        {
             Untold::RunsOut
         } else {
             Untold::Lost
@@ -154,17 +174,19 @@ impl File {
     /// Adds or replaces a handle, and hands back the one before.
     pub(super) fn put_handle(&mut self, open: OpenId, handle: Handle) -> Option<Handle> {
         let handles = self.handles.get_or_insert_default();
-        if handle.is_persistent() && handle.until.is_some() {
-            handles.persistent_adrift.insert(open);
-        } else {
-            handles.persistent_adrift.remove(&open);
-        }
+        let stage = handle.until.and(handle.stranded).map(|stranded| stranded.stage);
+        let reserves_file = handle.is_persistent() && handle.until.is_some() && stage.is_none();
+        set_member(&mut handles.persistent_adrift, open, reserves_file);
+        set_member(&mut handles.stranded, open, stage.is_some());
+        set_member(&mut handles.asked, open, stage == Some(StrandedStage::Asked));
         handles.all.insert(open, handle)
     }
 
     pub(super) fn remove_handle(&mut self, open: OpenId) -> Option<Handle> {
         let handles = self.handles.as_mut()?;
         handles.persistent_adrift.remove(&open);
+        handles.stranded.remove(&open);
+        handles.asked.remove(&open);
         let removed = handles.all.remove(&open);
         if handles.all.is_empty() {
             self.handles = None;

@@ -43,6 +43,8 @@ pub(crate) enum Deadline {
     Promise(ServerId, crate::Subject),
     /// The intent with this number comes to its next phase.
     Intent(u64),
+    /// The table forgets which opens this client has lost.
+    LostOpens(ClientGuid),
 }
 
 /// The hash of the one file that a lease is bound to (MS-SMB2 3.3.5.9.8), by the hash of the lease. Two hashes tell where to look, in
@@ -116,6 +118,8 @@ pub(crate) struct Index {
     pub(crate) opens: BTreeMap<SessionId, Opens>,
     /// Opens without a session.
     pub(crate) adrift: BTreeMap<OpenId, u64>,
+    /// The same opens, by their clients.
+    pub(crate) adrift_of_client: BTreeSet<(ClientGuid, OpenId)>,
     /// The opens that may have lost writes, each with the hash of its file.
     pub(crate) damaged: BTreeMap<OpenId, u64>,
     /// Opens that their clients call something.
@@ -195,6 +199,7 @@ impl Index {
             Some(session) => self.opens.entry(session).or_default().insert(open.id, file.spread()),
             None => {
                 self.adrift.insert(open.id, file.spread());
+                self.adrift_of_client.insert((open.client, open.id));
             }
         }
         self.opens_count += 1;
@@ -217,6 +222,7 @@ impl Index {
         self.opens_count -= 1;
         let Some(session) = open.session else {
             self.adrift.remove(&open.id);
+            self.adrift_of_client.remove(&(open.client, open.id));
             return;
         };
         let opens = self.opens.get_mut(&session).expect("an open is one of its session's");
@@ -331,7 +337,10 @@ impl Index {
         self.deletions.range((by, first)..).take_while(move |(owing, _)| *owing == by).map(|(_, file)| file)
     }
 
-    pub(crate) fn add_lapses(&mut self, client: &Client) {
+    pub(crate) fn add_client(&mut self, client: &Client) {
+        if let Some(lost) = client.lost_opens() {
+            self.deadlines.insert((lost.until, Deadline::LostOpens(*client.key())));
+        }
         if let Some(lapses) = client.lapses() {
             self.deadlines.insert((lapses.until, Deadline::Client(*client.key())));
             if lapses.barred {
@@ -340,7 +349,10 @@ impl Index {
         }
     }
 
-    pub(crate) fn remove_lapses(&mut self, client: &Client) {
+    pub(crate) fn remove_client(&mut self, client: &Client) {
+        if let Some(lost) = client.lost_opens() {
+            self.deadlines.remove(&(lost.until, Deadline::LostOpens(*client.key())));
+        }
         if let Some(lapses) = client.lapses() {
             self.deadlines.remove(&(lapses.until, Deadline::Client(*client.key())));
             self.barred.remove(client.key());

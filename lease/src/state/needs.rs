@@ -28,6 +28,8 @@ pub(crate) struct Needs<'a> {
     pub(crate) used: [Option<FileId>; 2],
     /// The request's own lease, which it does not break.
     pub(crate) lease: Option<(ClientGuid, LeaseKey)>,
+    /// The SMB client that asks. It does not wait for its own reclaims.
+    pub(crate) client: Option<ClientGuid>,
 }
 
 impl<'a> Needs<'a> {
@@ -99,6 +101,10 @@ impl<'a> Needs<'a> {
         needs
     }
 
+    pub(crate) fn asked_by(self, client: Option<ClientGuid>) -> Needs<'a> {
+        Needs { client, ..self }
+    }
+
     fn has(self, Folder { volume, id }: Folder) -> bool {
         let may_be_any = self.all || self.renamed.is_some();
         volume == self.volume && (may_be_any || self.itself == Some(id) || self.parents.contains(&Some(id)))
@@ -149,10 +155,24 @@ impl State {
         })
     }
 
-    /// True while a parked request waits for a recalled folder.
+    /// True if a request could end an orphan whose client may be about to reclaim it.
+    pub(crate) fn awaits_reclaims(&self, needs: Needs<'_>) -> bool {
+        // The recall of all folders names file 0, and uses no file.
+        let uses_file = needs.used.into_iter().flatten().any(|file| file != FileId::default());
+        if needs.is_for_new_file || !uses_file && needs.renamed.is_none() {
+            return false;
+        }
+        let mut firms = self.custodies_for(needs).filter_map(|(_, custody, _)| custody.firm.as_ref());
+        firms.any(|firm| firm.awaits_reclaims && firm.is_rival(needs.client))
+    }
+
+    /// True while a parked request waits for a recalled folder, or for the reclaims in a folder.
     pub(crate) fn awaits_folder(&self, line: &File, parked: &Parked) -> bool {
-        !self.lent.is_empty()
-            && self.lent_among(self.needs_of_parked(line.key(), parked), parked.request).any(|(_, custody)| custody.until.is_some())
+        if self.lent.is_empty() {
+            return false;
+        }
+        let needs = self.needs_of_parked(line.key(), parked).asked_by(parked.client);
+        self.lent_among(needs, parked.request).any(|(_, custody)| custody.until.is_some()) || self.awaits_reclaims(needs)
     }
 
     /// The files on which a request is parked that may need this folder.

@@ -295,6 +295,8 @@ impl State {
     /// to the session of its open (MS-SMB2 3.3.4.6, 3.3.4.7).
     pub(crate) fn route_of(&self, file: &File, id: HoldId) -> Option<Route> {
         match id {
+            // Until it has connected to the share again, the client would drop a break unanswered.
+            HoldId::Lease(_) if file.are_all_stranded_under(id, |stranded| !stranded.is_back) => None,
             HoldId::Lease(lease) => self.route(lease.client),
             HoldId::Oplock(open) | HoldId::Delegation(open) => self.session(file.open(open)?.session?).map(|session| session.route),
         }

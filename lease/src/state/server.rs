@@ -29,6 +29,8 @@ pub(crate) struct Server {
     pub(crate) uses_freely: bool,
     /// It has sent [`IntentCommand::Accept`](crate::IntentCommand::Accept).
     pub(crate) uses_intents: bool,
+    /// The end of this incarnation strands its opens (rule level 27).
+    pub(crate) strands_opens: bool,
     /// The node with its number was removed from the cluster.
     pub(crate) node_removed: bool,
     /// Free use that has ended, by the numbers under which this is confirmed. An earlier life of the server may have had it.

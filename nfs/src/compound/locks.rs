@@ -1,7 +1,6 @@
 //! LOCK, LOCKT and LOCKU (RFC 8881, 18.10 to 18.12). The table holds the locks beside those of SMB.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use files::Caller;
@@ -36,7 +35,6 @@ impl Compound {
         let (file, own) = (inode.key(), new_owner.as_ref().map_or(id, |owner| StateId::of_locks(owner, &inode.key())));
         if reclaims {
             // The table has kept the owner's locks, so the request below changes nothing. Another client may have used a lock that it lacks.
-            Status::NO_GRACE.when(client.has_completed_reclaim.load(Ordering::Relaxed))?;
             Status::NO_GRACE.when(!self.life.service.has_locks(file.clone(), client.owner(own.lock_owner())).await?)?;
         }
         let (key, needed) = (client.states.lock().check(id, &file)?, if range.exclusive { WRITE } else { READ });

@@ -196,9 +196,8 @@ impl Stream {
         let commands =
             requests.iter().map(|asked| (asked.sequence, convert::command_from(asked.command.as_ref()).map(Action::from)));
         let of_names = intents.iter().map(|asked| (asked.sequence, convert::action_from(asked.command.as_ref())));
-        let early =
-            actions.iter().map(|asked| (asked.sequence, convert::early_command_from(asked.command.as_ref()).map(Action::Early)));
-        for (sequence, action) in commands.chain(of_names).chain(early) {
+        let newer = actions.iter().map(|asked| (asked.sequence, convert::newer_action_from(asked.command.as_ref())));
+        for (sequence, action) in commands.chain(of_names).chain(newer) {
             match self.checked(sequence, action, (floor, notices_seen)) {
                 Ok(pair) => accepted.push(pair),
                 Err(bad) => failures.push(convert::failure(sequence, pb::FailureReason::Invalid, bad.to_string())),

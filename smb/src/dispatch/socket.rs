@@ -9,6 +9,7 @@ use bytes::BufMut as _;
 use files::{STUCK_AFTER, worker_is_stuck};
 use futures::FutureExt as _;
 use parking_lot::Mutex;
+use rpc::Ready;
 use tokio::io::{AsyncReadExt as _, BufReader};
 use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedReadHalf;
@@ -122,7 +123,13 @@ pub(crate) async fn serve(stream: TcpStream, life: Arc<Life>, leaving: Cancellat
     if let Some(refusal) = ending.as_ref().and_then(Ending::refusal) {
         life.refusals.note(refusal, &peer, &why);
     }
-    connection.end();
+    // A load balancer cuts the connections to a node that is not ready, and a client leaves such a
+    // node when its witness says so.
+    if leaving.is_cancelled() || *life.pool.ready.borrow() != Ready::Yes {
+        connection.hand_over();
+    } else {
+        connection.end();
+    }
     life.lose_connection(connection.id).await;
     // The writer has ended with the connection, or has panicked, which was logged.
     writer.await.ok();

@@ -21,7 +21,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let id = open.id;
     drop(open);
     // A rename may have moved the open to another stream since it was looked up.
-    let open = context.session()?.remove_open(id).ok_or(NtStatus::FILE_CLOSED)?.into_file();
+    let open = context.session()?.remove_open(id).or_else(|| context.borrowed_open(id)).ok_or(NtStatus::FILE_CLOSED)?.into_file();
     open.close(&mut context.caller()?).await.map_err(status)?;
     response.encode(out);
     Ok(NtStatus::SUCCESS)

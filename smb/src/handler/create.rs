@@ -59,7 +59,7 @@ fn share_for(context: &mut Context, request: &CreateRequest<'_>) -> Result<Arc<S
         tracing::debug!(share = share.config().name, "a client asks for the POSIX extensions, which need the key unix_files");
         return Err(NtStatus::NOT_SUPPORTED);
     }
-    Ok(Arc::clone(tree.posix_share.get_or_init(|| share.with_unix_ids(context.life.config.accounts()))))
+    tree.posix_share(context.life.config.accounts()).cloned()
 }
 
 /// Also returns the data of the response's POSIX context, or the answer to a Mac's query.
@@ -79,10 +79,23 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         }
         None => None,
     };
-    let created = match reconnect::wanted(context, &request)? {
+    let again = match reconnect::wanted(context, &request)? {
+        None if context.is_of_returned_client() => Box::pin(reconnect::wanted_by_old_guid(context, &request)).await?,
+        again => again,
+    };
+    // The lock keeps other requests from borrowing the open or giving it back during its reconnect.
+    let mut loan = match again.as_ref().and_then(|again| again.open) {
+        Some(open) => Some(context.session()?.borrowed_opens.loan_of(open).lock_owned().await),
+        None => None,
+    };
+    context.borrowed = loan.as_ref().and_then(|loan| loan.open.clone());
+    let created = match again {
         Some(again) => reconnect::answer(context, share, &request, again).await?,
         None => open::open(context, share, &request).await?,
     };
+    if let Some(loan) = &mut loan {
+        loan.open = None;
+    }
     let open = Open::new(Arc::clone(&created.open), tree.id, context.header.channel_sequence());
     if let Err(status) = context.session()?.add_open(Arc::new(open)) {
         // The session or the tree connect has ended meanwhile.
@@ -95,6 +108,7 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         }
         return Err(status.into());
     }
+    drop(loan);
     let extension = match query {
         _ if context.posix => Box::pin(posix::attributes(&mut context.caller()?, &created.open))
             .await

@@ -26,6 +26,11 @@ const DIALECTS: [Dialect; 5] = [Dialect::SMB_3_1_1, Dialect::SMB_3_0_2, Dialect:
 const CIPHERS: [Cipher; 4] = [Cipher::Aes128Gcm, Cipher::Aes128Ccm, Cipher::Aes256Gcm, Cipher::Aes256Ccm];
 /// Ways of signing, from the one that is preferred on.
 const SIGNING: [SigningAlgorithm; 3] = [SigningAlgorithm::AesGmac, SigningAlgorithm::AesCmac, SigningAlgorithm::HmacSha256];
+/// The same for a client that may bind further channels. The nonce of GMAC is the MessageId, which
+/// each connection counts from 0, and each bind is signed with the session's key. So one key would
+/// sign different messages with one nonce.
+const SIGNING_WITH_CHANNELS: [SigningAlgorithm; 3] =
+    [SigningAlgorithm::AesCmac, SigningAlgorithm::HmacSha256, SigningAlgorithm::AesGmac];
 /// The longest read, write and transaction of a client that does not know of more than one credit a request.
 const TRANSFER_BYTES_SINGLE: u32 = 64 << 10;
 /// Bytes of the salt of the preauthentication hash.
@@ -42,7 +47,8 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     }
     let lowest = context.life.service.shares.server_rules().min_dialect;
     let dialect = best(&request.dialects).filter(|dialect| dialect.0 >= lowest).ok_or(NtStatus::NOT_SUPPORTED)?;
-    let (cipher, signing, mut contexts) = settle(dialect, &request)?;
+    let wants_channels = request.capabilities.contains(Capabilities::MULTI_CHANNEL) && context.life.pool.may_offer_channels();
+    let (cipher, signing, mut contexts) = settle(dialect, &request, wants_channels)?;
     let is_offered = dialect == Dialect::SMB_3_1_1 && request.contexts.contains(&posix::negotiate_context());
     let posix = is_offered && context.life.service.has_unix_files();
     contexts.extend(posix.then(posix::negotiate_context));
@@ -53,6 +59,9 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     if context.life.service.shares.grant_no_folder_leases() {
         // No share would grant a directory lease, and Linux would ask for one in vain before each read of a folder.
         capabilities = capabilities.difference(Capabilities::DIRECTORY_LEASING);
+    }
+    if signing == SigningAlgorithm::AesGmac {
+        capabilities = capabilities.difference(Capabilities::MULTI_CHANNEL);
     }
     let body = response((&context.life, &connection), dialect, capabilities, contexts);
     let negotiated = Negotiated {
@@ -96,6 +105,7 @@ pub(super) fn security_mode(connection: &Connection) -> SecurityMode {
 fn settle(
     dialect: Dialect,
     request: &NegotiateRequest,
+    wants_channels: bool,
 ) -> Result<(Option<Cipher>, SigningAlgorithm, Vec<NegotiateContext>), NtStatus> {
     if dialect != Dialect::SMB_3_1_1 {
         let signing = if dialect.is_3x() { SigningAlgorithm::AesCmac } else { SigningAlgorithm::HmacSha256 };
@@ -122,7 +132,8 @@ fn settle(
             }
             NegotiateContext::Signing(offered) => {
                 let wire = |signing: SigningAlgorithm| contexts::SigningAlgorithm(signing.to_wire());
-                if let Some(best) = SIGNING.into_iter().find(|signing| offered.contains(&wire(*signing))) {
+                let preferred = if wants_channels { SIGNING_WITH_CHANNELS } else { SIGNING };
+                if let Some(best) = preferred.into_iter().find(|signing| offered.contains(&wire(*signing))) {
                     signing = best;
                     answer.push(NegotiateContext::Signing(vec![wire(best)]));
                 }

@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use files::budget::Kept;
-use files::{Audited, Connecting, Fault, Homes, NotConnected, PIPES, Slot};
+use files::{Audited, Connecting, Fault, Homes, NotConnected, PIPES, Service, Share, Slot};
+use lease::SessionId;
 
 use super::{Answer, malformed};
 use crate::dcerpc::Pipes;
@@ -19,6 +21,9 @@ use crate::wire::{NtStatus, Target as Addressed};
 
 /// What one may do with pipes: nothing that changes them.
 const PIPES_ALLOW: u32 = 0x0012_00A9;
+/// The table repeats breaks when it learns of a client's return. The client has to have the response
+/// to its tree connect before those, and needs no entry at all if it has reconnected its opens by then.
+const RETURN_NOTED_AFTER: Duration = Duration::from_millis(100);
 
 pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let request = TreeConnectRequest::decode(message).map_err(malformed)?;
@@ -54,8 +59,18 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
     if let Addressed::Sync { tree_id, .. } = &mut context.header.target {
         *tree_id = tree.id;
     }
+    if let Ok(share) = tree.share()
+        && context.life.service.strands_opens()
+    {
+        tokio::spawn(note_return(Arc::clone(&context.life.service), session.id, Arc::clone(share)));
+    }
     body.encode(out);
     Ok(NtStatus::SUCCESS)
+}
+
+async fn note_return(service: Arc<Service>, session: SessionId, share: Arc<Share>) {
+    tokio::time::sleep(RETURN_NOTED_AFTER).await;
+    service.note_return(session, &share).await;
 }
 
 /// The share of home folders, if the client has named a user. With it comes that name, if it is another user's.
@@ -81,7 +96,7 @@ async fn connect_to_disk(
         slot.traffic().count(None, Some(Fault::Denied));
         return Err(NtStatus::ACCESS_DENIED);
     }
-    let share = slot.served().await.ok_or(NtStatus::BAD_NETWORK_NAME)?;
+    let share = context.await_share(slot).await?;
     let client = Connecting { token: &token, user: session.user_name(), home, accounts: context.life.config.accounts() };
     let share = share.connect_through(&context.life.service, client).await.map_err(|why| {
         tracing::info!(
@@ -93,7 +108,11 @@ async fn connect_to_disk(
         if let NotConnected::NoIdentity(_) = why { NtStatus::ACCESS_DENIED } else { NtStatus::BAD_NETWORK_NAME }
     })?;
     let mut capabilities = ShareCapabilities::empty();
-    capabilities.set(ShareCapabilities::CONTINUOUS_AVAILABILITY, config.continuously_available);
+    // With this capability Linux reconnects all its opens at once after a failover, so it can get
+    // them early. Windows would write through instead, and a Mac would give up its leases.
+    let opens_early_for_linux =
+        config.early_answers && context.connection.has_negotiated_posix() && context.life.service.strands_opens();
+    capabilities.set(ShareCapabilities::CONTINUOUS_AVAILABILITY, config.continuously_available || opens_early_for_linux);
     capabilities.set(ShareCapabilities::SCALEOUT, config.scale_out);
     let has_witness = context.life.config.witness.is_some() && context.connection.is_3x();
     capabilities.set(ShareCapabilities::CLUSTER, has_witness && config.continuously_available);

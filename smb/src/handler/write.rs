@@ -1,6 +1,7 @@
 //! WRITE (MS-SMB2 3.3.5.13) and FLUSH (MS-SMB2 3.3.5.11).
 
 use files::{Waiter as _, WriteAt};
+use lease::OpenId;
 
 use super::{Answer, malformed, transfer};
 use crate::ntstatus::status;
@@ -30,14 +31,16 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
 pub(super) async fn flush(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let request = FlushRequest::decode(message).map_err(malformed)?;
     let is_full = context.is_mac() && apple::is_full_sync(message);
-    let flushed = match context.open(request.file_id) {
-        Err(NtStatus::FILE_CLOSED) if context.is_of_returned_linux() => {
-            let (open, tree) = (context.open_id(request.file_id)?, context.tree()?);
-            Box::pin(tree.share()?.flush_left_open(&mut context.caller()?, open)).await
-        }
-        open => open?.flush_with(&mut context.caller()?, is_full).await,
-    };
-    flushed.map_err(status)?;
+    let open = context.open(request.file_id)?;
+    open.flush_with(&mut context.caller()?, is_full).await.map_err(status)?;
+    Empty::default().encode(out);
+    Ok(NtStatus::SUCCESS)
+}
+
+/// A FLUSH of Linux through an open that its session cannot borrow.
+pub(super) async fn flush_left_open(context: &mut Context, open: OpenId, out: &mut Vec<u8>) -> Answer {
+    let tree = context.tree()?;
+    tree.share()?.flush_left_open(&mut context.caller()?, open).await.map_err(status)?;
     Empty::default().encode(out);
     Ok(NtStatus::SUCCESS)
 }

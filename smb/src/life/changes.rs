@@ -50,7 +50,7 @@ impl Life {
             } else if session.settled.dialect.0 < rules.min_dialect || rules.encrypt && !session.usage.is_told_to_encrypt() {
                 // The client connects again, and learns of the new rule.
                 tracing::info!(user = session.user_name(), session = %session.id, "a session ends: the server requires encryption or a higher dialect now");
-                session.channels().iter().for_each(|channel| channel.connection.end());
+                session.channels().iter().for_each(|channel| channel.connection.hand_over());
             } else {
                 for (tree, share) in session.disk_trees().iter().filter(|(tree, share)| !may_stay(&session, tree, share)) {
                     tracing::info!(

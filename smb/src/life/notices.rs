@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use files::{Notice, Notices};
-use lease::{Break, ConnectionId, OplockBreak};
+use lease::{Break, Caching, ConnectionId, Epoch, LeaseKey, OplockBreak};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
@@ -54,7 +54,9 @@ impl Life {
                 Notice::Break(notice, index) => self.tell_break(notice, index),
                 Notice::OplockBreak(notice) => self.tell_oplock_break(notice),
                 // The session of the service's own locks has no socket, and its other locks have to stay.
-                Notice::EarlyOpenLost(connection) => self.connections_of(connection).iter().for_each(|connection| connection.end()),
+                Notice::EarlyOpenLost(connection) => {
+                    self.connections_of(connection).iter().for_each(|connection| connection.hand_over())
+                }
                 Notice::Evicted(connection) => self.end_connection(connection),
                 Notice::LeaseRevoked(lease, index) => {
                     self.opening.note_lease(lease, index);
@@ -176,6 +178,22 @@ impl Life {
             let (service, notice) = (Arc::clone(&self.service), notice.clone());
             tokio::spawn(async move { service.report_undeliverable(&notice).await });
         }
+    }
+
+    /// Tells Linux to drop what it has cached under the lease of an open that it has lost. The
+    /// table has forgotten that lease and its epoch, and Linux ignores a break with an old epoch.
+    pub(crate) fn tell_lost_lease(&self, home: ConnectionId, key: LeaseKey) {
+        let mut message = Vec::new();
+        Header::unsolicited_break().encode(&mut message);
+        wire::LeaseBreak {
+            epoch: Epoch::new(u16::MAX),
+            flags: LeaseBreakFlags::empty(),
+            key,
+            current: Caching::RWH.bits(),
+            new: 0,
+        }
+        .encode(&mut message);
+        self.tell(home, message, None);
     }
 
     /// Sends an oplock break notification (MS-SMB2 2.2.23.1), behind the response of the CREATE that the oplock was granted to.

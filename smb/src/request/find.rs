@@ -41,7 +41,7 @@ impl Context {
         if let Some(channel) = session.channel(self.connection.id) {
             return self.take_session(session, channel.signer, message);
         }
-        self.note_signer(Some(Arc::clone(&session.keys.signer)), message);
+        self.note_signer(session.signer_of_binds(), message);
         Err(NtStatus::USER_SESSION_DELETED)
     }
 
@@ -64,7 +64,7 @@ impl Context {
         if let Some(channel) = session.channel(self.connection.id) {
             return self.take_session(session, channel.signer, message);
         }
-        self.note_signer(Some(Arc::clone(&session.keys.signer)), message);
+        self.note_signer(session.signer_of_binds(), message);
         Ok(())
     }
 

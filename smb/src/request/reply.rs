@@ -160,7 +160,7 @@ impl Connection {
                 client = self.peer,
                 "dropping the connection: a lease or oplock changed before its CREATE response was sent"
             );
-            self.end();
+            self.hand_over();
             return;
         }
         let (mut messages, signers): (Vec<_>, Vec<_>) = replies.into_iter().map(|reply| (reply.message, reply.signed_by)).unzip();
@@ -183,7 +183,7 @@ impl Connection {
             Some(Ok(frame)) => self.send_frame(frame, held),
             // No nonce is left: nothing may be sent any more under this key (MS-SMB2 3.3.4.1.4).
             Some(Err(_)) => {
-                self.end();
+                self.hand_over();
                 return;
             }
         };

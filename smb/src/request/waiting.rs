@@ -95,7 +95,7 @@ impl Waiter for Context {
     }
 
     fn linux_client(&self) -> Option<LinuxClient> {
-        let session = self.session.as_ref().filter(|_| self.connection.negotiated().is_some_and(|negotiated| negotiated.posix))?;
+        let session = self.session.as_ref().filter(|_| self.connection.has_negotiated_posix())?;
         Some(LinuxClient { guid: session.client, previous: session.previous.get().copied() })
     }
 
@@ -112,7 +112,7 @@ impl Waiter for Context {
     }
 
     fn disconnect(&self) {
-        self.connection.end();
+        self.connection.hand_over();
     }
 
     /// Lets breaks pass the request, since it may wait for them. Later requests are still held up, and with them the answers that a client would take
@@ -156,6 +156,6 @@ impl Waiter for Context {
     }
 
     fn open(&self, id: OpenId) -> Option<Arc<Open>> {
-        Some(self.session.as_ref()?.open(id)?.into_file())
+        Some(self.session.as_ref()?.open(id).or_else(|| self.borrowed_open(id))?.into_file())
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::{Custodian, CustodyAction, Stage};
 use crate::command::{Command, Open, Operation};
 use crate::custody::{CustodyCommand, EarlyCommand, Folder};
+use crate::failover::FailoverCommand;
 use crate::id::{ConnectionId, CreateGuid, FileId, LeaseKey, OpenId, Sequence, SessionId};
 use crate::intent::IntentCommand;
 use crate::mutation::Mutation;
@@ -154,7 +155,7 @@ impl Custodian {
     #[doc(hidden)]
     pub fn admit_early(&mut self, sequence: Sequence, command: &EarlyCommand) -> bool {
         match command {
-            EarlyCommand::Borrow { folder, .. } => {
+            EarlyCommand::Borrow { folder, .. } | EarlyCommand::BorrowForClient { folder, .. } => {
                 self.borrows_firmly = true;
                 self.requests.pending.insert(sequence, Pending::Borrow(*folder));
                 true
@@ -162,6 +163,21 @@ impl Custodian {
             EarlyCommand::Report(_) => true,
             EarlyCommand::Reclaim { open, .. } => self.admit_about(sequence, names_of(open)),
         }
+    }
+
+    /// Notes a request about stranded opens. False if the server has to hold it back.
+    #[doc(hidden)]
+    pub fn admit_failover(&mut self, sequence: Sequence, command: FailoverCommand) -> bool {
+        let subjects = match command {
+            FailoverCommand::HandOver(connection) => vec![Subject::Connection(connection)],
+            // The table has each open that these name, so no early answer is about it.
+            FailoverCommand::Accept
+            | FailoverCommand::Return { .. }
+            | FailoverCommand::Borrow { .. }
+            | FailoverCommand::GiveBack { .. }
+            | FailoverCommand::Lose { .. } => Vec::new(),
+        };
+        self.admit_about(sequence, subjects)
     }
 
     fn admit_about(&mut self, sequence: Sequence, subjects: Vec<Subject>) -> bool {

@@ -119,6 +119,8 @@ pub(super) fn handle(part: &Handle) -> wire::Handle {
         former_path,
         writes,
         stays_tracked,
+        stranded,
+        locks_in_doubt,
     } = part;
     let (writes, doubted_server) = writes.to_numbers();
     wire::Handle {
@@ -142,6 +144,8 @@ pub(super) fn handle(part: &Handle) -> wire::Handle {
         writes,
         doubted_server,
         stays_tracked: *stays_tracked,
+        stranded: stranded.map(super::stranded::stranded),
+        locks_in_doubt: *locks_in_doubt,
     }
 }
 
@@ -162,6 +166,8 @@ pub(in crate::snapshot) fn handle_from(message: wire::Handle) -> Option<Handle> 
         writes,
         doubted_server,
         stays_tracked,
+        stranded,
+        locks_in_doubt,
     } = message;
     Some(Handle {
         survival: match survival {
@@ -186,5 +192,10 @@ pub(in crate::snapshot) fn handle_from(message: wire::Handle) -> Option<Handle> 
         former_path: former_path.map(Arc::from),
         writes: Writes::from_numbers(writes, doubted_server)?,
         stays_tracked,
+        stranded: match stranded {
+            None => None,
+            Some(stranded) => Some(super::stranded::stranded_from(stranded)?),
+        },
+        locks_in_doubt,
     })
 }

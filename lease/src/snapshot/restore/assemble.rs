@@ -53,7 +53,10 @@ fn add_files(threads: usize, built: Vec<Built>, index: &mut Index) -> Result<Tab
         nfs_locks,
     } in built
     {
-        index.adrift.extend(adrift);
+        for (open, hash, client) in adrift {
+            index.adrift.insert(open, hash);
+            index.adrift_of_client.insert((client, open));
+        }
         for (file, open, handle) in &handles {
             index.add_handle(file, *open, handle);
         }

@@ -14,7 +14,7 @@ use crate::id::{
     SessionId, ShareId,
 };
 use crate::settings::{Settings, ShareSettings};
-use crate::snapshot::encode::{addresses, free, handle as handles, lock, parked, settings};
+use crate::snapshot::encode::{addresses, free, handle as handles, lock, parked, settings, stranded};
 use crate::snapshot::wire;
 use crate::state::{
     Answers, Breaking, Client, Connection, Custody, Deleter, Deleting, Firm, FirmStage, Handle, Head, Hold, HoldId, HoldV2, Lapses,
@@ -60,8 +60,19 @@ pub(super) fn promise(value: &[u8]) -> Option<Promise> {
 }
 
 pub(super) fn server(value: &[u8]) -> Option<Server> {
-    let wire::Server { version: _, incarnation, ttl, until, floor, notices, uses_freely, uses_intents, node_removed, addresses } =
-        versioned(value, |server: &wire::Server| server.version)?;
+    let wire::Server {
+        version: _,
+        incarnation,
+        ttl,
+        until,
+        floor,
+        notices,
+        uses_freely,
+        uses_intents,
+        strands_opens,
+        node_removed,
+        addresses,
+    } = versioned(value, |server: &wire::Server| server.version)?;
     Some(Server {
         incarnation: Incarnation::new(incarnation),
         ttl: Duration::from_millis(ttl),
@@ -70,6 +81,7 @@ pub(super) fn server(value: &[u8]) -> Option<Server> {
         notices: NoticeNumber::new(notices),
         uses_freely,
         uses_intents,
+        strands_opens,
         node_removed,
         addresses: addresses::from_wire(addresses.unwrap_or_default())?,
         returning: BTreeMap::new(),
@@ -95,9 +107,21 @@ pub(super) fn custody(value: &[u8]) -> Option<Custody> {
     })
 }
 
-fn firm_custody(wire::Firm { path, for_changes, stage, has_orphans, used, has_lost_writes }: wire::Firm) -> Option<Firm> {
+fn firm_custody(message: wire::Firm) -> Option<Firm> {
+    let wire::Firm { path, for_changes, stage, has_orphans, used, has_lost_writes, clients, awaits_reclaims, has_rivals } = message;
+    let clients = clients.into_iter().map(|client| ClientGuid::from_bytes(guid_of(client).to_bytes())).collect();
     let stage = *[FirmStage::Lent, FirmStage::Overdue, FirmStage::Ended].get(stage as usize)?;
-    used.is_sorted().then(|| Firm { path: path.into(), for_changes, stage, has_orphans, used, has_lost_writes })
+    used.is_sorted().then(|| Firm {
+        path: path.into(),
+        for_changes,
+        stage,
+        has_orphans,
+        used,
+        has_lost_writes,
+        clients,
+        awaits_reclaims,
+        has_rivals,
+    })
 }
 
 fn route(wire::Route { server, incarnation, connection }: wire::Route) -> Route {
@@ -105,11 +129,17 @@ fn route(wire::Route { server, incarnation, connection }: wire::Route) -> Route 
 }
 
 pub(super) fn client(id: ClientGuid, value: &[u8]) -> Option<Client> {
-    let wire::Client { version: _, connections, lapses } = versioned(value, |client: &wire::Client| client.version)?;
+    let wire::Client { version: _, connections, lapses, reconnected_at, lost_opens } =
+        versioned(value, |client: &wire::Client| client.version)?;
     let connections =
         connections.into_iter().map(|wire::Connection { route: to, deaf }| Some(Connection { route: route(to?), deaf }));
     let lapses = lapses.map(|wire::Lapses { count, barred, until }| Lapses { count, barred, until: LogTime::from_millis(until) });
-    Some(Client::new(id, connections.collect::<Option<Vec<_>>>()?, lapses))
+    let mut client = Client::new(id, connections.collect::<Option<Vec<_>>>()?, lapses);
+    client.reconnected_at = LogTime::from_millis(reconnected_at);
+    if let Some(lost) = lost_opens {
+        client.lost_opens = Some(Box::new(stranded::lost_opens_from(lost)?));
+    }
+    Some(client)
 }
 
 pub(super) fn session(id: SessionId, value: &[u8]) -> Option<Session> {

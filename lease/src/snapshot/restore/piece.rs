@@ -62,7 +62,7 @@ pub(super) struct Built {
     pub(super) oplocks: Vec<(OpenId, u64)>,
     pub(super) opens: Vec<(SessionId, OpenId, u64)>,
     /// Opens without a session.
-    pub(super) adrift: Vec<(OpenId, u64)>,
+    pub(super) adrift: Vec<(OpenId, u64, crate::ClientGuid)>,
     /// What is kept beside opens.
     pub(super) handles: Vec<(FileKey, OpenId, Handle)>,
     /// Opens that say where they lie: the hash of the directory, the open, the hash of the file.
@@ -110,7 +110,7 @@ impl Built {
     fn add(&mut self, file: File, has_head: bool) {
         let (key, hash) = (file.key(), file.key().spread());
         self.opens.extend(file.opens().iter().filter_map(|open| Some((open.session?, open.id, hash))));
-        self.adrift.extend(file.opens().iter().filter(|open| open.session.is_none()).map(|open| (open.id, hash)));
+        self.adrift.extend(file.opens().iter().filter(|open| open.session.is_none()).map(|open| (open.id, hash, open.client)));
         self.handles.extend(file.handles().map(|(open, handle)| (key.clone(), open, handle.clone())));
         let below = file.opens().iter().filter_map(|open| Some(((directory(key, open.parent?).spread(), open.id), hash)));
         self.below.extend(below);

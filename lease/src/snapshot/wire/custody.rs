@@ -23,6 +23,7 @@ pub(in crate::snapshot) struct Custody {
 
 /// The part of a firm custody (rule level 22).
 #[derive(Clone, PartialEq, Eq, Message)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(in crate::snapshot) struct Firm {
     #[prost(string, tag = "1")]
     pub(in crate::snapshot) path: String,
@@ -36,4 +37,10 @@ pub(in crate::snapshot) struct Firm {
     pub(in crate::snapshot) used: Vec<u64>,
     #[prost(bool, tag = "6")]
     pub(in crate::snapshot) has_lost_writes: bool,
+    #[prost(message, repeated, tag = "7")]
+    pub(in crate::snapshot) clients: Vec<super::Guid>,
+    #[prost(bool, tag = "8")]
+    pub(in crate::snapshot) awaits_reclaims: bool,
+    #[prost(bool, tag = "9")]
+    pub(in crate::snapshot) has_rivals: bool,
 }

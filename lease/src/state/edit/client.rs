@@ -47,11 +47,11 @@ impl State {
         self.touched.note(Group::Session(id));
     }
 
-    fn edit_client(&mut self, id: ClientGuid, edit: impl FnOnce(&mut Client)) {
+    pub(crate) fn edit_client(&mut self, id: ClientGuid, edit: impl FnOnce(&mut Client)) {
         let known = self.clients.get(&id);
         if let Some(client) = known {
             self.digest.subtract(&RecordOf::Client(client));
-            self.index.remove_lapses(client);
+            self.index.remove_client(client);
         }
         let mut client = known.cloned().unwrap_or_else(|| Client::new(id, Vec::new(), None));
         edit(&mut client);
@@ -60,7 +60,7 @@ impl State {
             self.clients.remove(&id);
         } else {
             self.digest.add(&RecordOf::Client(&client));
-            self.index.add_lapses(&client);
+            self.index.add_client(&client);
             self.clients.insert(client);
         }
     }

@@ -1,6 +1,6 @@
 //! An entry with any action. One with a [`lease::Command`] has the bytes of an [`EntryRecord`].
 
-use lease::{Action, ActionEntry, Entry, IntentCommand, LogTime, NfsCommand, Request};
+use lease::{Action, ActionEntry, Entry, FailoverCommand, IntentCommand, LogTime, NfsCommand, Request};
 
 use super::command::CommandRecord;
 use super::early::EarlyRecord;
@@ -25,8 +25,11 @@ pub(super) struct ActionRecord {
     /// See [`NfsCommand::to_bytes`] (rule level 18).
     #[prost(bytes = "vec", optional, tag = "57")]
     nfs: Option<Vec<u8>>,
-    #[prost(oneof = "EarlyRecord", tags = "58, 59, 60")]
+    #[prost(oneof = "EarlyRecord", tags = "58, 59, 60, 61")]
     early: Option<EarlyRecord>,
+    /// See [`FailoverCommand::to_bytes`] (rule level 27).
+    #[prost(bytes = "vec", optional, tag = "62")]
+    failover: Option<Vec<u8>>,
 }
 
 impl TryFrom<&ActionEntry> for ActionRecord {
@@ -40,6 +43,7 @@ impl TryFrom<&ActionEntry> for ActionRecord {
             Action::Intent(command) => record.intent = Some(command.to_bytes()),
             Action::Nfs(command) => record.nfs = Some(command.to_bytes()),
             Action::Early(command) => record.early = Some(command.try_into()?),
+            Action::Failover(command) => record.failover = Some(command.to_bytes()),
             _ => return Err(CodecError::Missing("command")),
         }
         Ok(record)
@@ -49,14 +53,46 @@ impl TryFrom<&ActionEntry> for ActionRecord {
 impl TryFrom<ActionRecord> for ActionEntry {
     type Error = CodecError;
 
-    fn try_from(ActionRecord { at, request, command, intent, nfs, early }: ActionRecord) -> Result<ActionEntry, CodecError> {
-        let action = match (command, intent, nfs, early) {
-            (command, None, None, None) => return Entry::try_from(EntryRecord { at, request, command }).map(ActionEntry::from),
-            (None, Some(bytes), None, None) => IntentCommand::from_bytes(&bytes).map(Action::from),
-            (None, None, Some(bytes), None) => NfsCommand::from_bytes(&bytes).map(Action::from),
-            (None, None, None, Some(early)) => Some(Action::Early(early.try_into()?)),
+    fn try_from(
+        ActionRecord { at, request, command, intent, nfs, early, failover }: ActionRecord,
+    ) -> Result<ActionEntry, CodecError> {
+        let action = match (command, intent, nfs, early, failover) {
+            (command, None, None, None, None) => {
+                return Entry::try_from(EntryRecord { at, request, command }).map(ActionEntry::from);
+            }
+            (None, Some(bytes), None, None, None) => IntentCommand::from_bytes(&bytes).map(Action::from),
+            (None, None, Some(bytes), None, None) => NfsCommand::from_bytes(&bytes).map(Action::from),
+            (None, None, None, Some(early), None) => Some(Action::Early(early.try_into()?)),
+            (None, None, None, None, Some(bytes)) => FailoverCommand::from_bytes(&bytes).map(Action::Failover),
             _ => None,
         };
         Ok(ActionEntry::new(LogTime::from_millis(at), request.map(Request::from), action.ok_or(CodecError::Missing("command"))?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use lease::{ConnectionId, OpenId, SessionId, ShareId};
+    use prost::Message as _;
+
+    use super::*;
+
+    #[test]
+    fn each_failover_command_is_read_as_it_was_written() {
+        let session = SessionId::new(u64::MAX);
+        let open = OpenId::new(2);
+        let commands = [
+            FailoverCommand::Accept,
+            FailoverCommand::HandOver(ConnectionId::new(3)),
+            FailoverCommand::Return { session, share: ShareId::new(4) },
+            FailoverCommand::Borrow { session, open },
+            FailoverCommand::GiveBack { session, open },
+            FailoverCommand::Lose { session, open },
+        ];
+        for command in commands {
+            let entry = ActionEntry::new(LogTime::from_millis(7), None, Action::Failover(command));
+            let bytes = ActionRecord::try_from(&entry).unwrap().encode_to_vec();
+            assert_eq!(ActionEntry::try_from(ActionRecord::decode(&*bytes).unwrap()).unwrap(), entry);
+        }
     }
 }

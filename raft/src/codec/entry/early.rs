@@ -1,6 +1,6 @@
 //! An [`EarlyCommand`], as it is written (rule level 22).
 
-use lease::{EarlyCommand, EarlyNames, OpenId, Seal};
+use lease::{ClientGuid, EarlyCommand, EarlyNames, OpenId, Seal};
 
 use super::custody::folder_from;
 use super::open::{FileKeyRecord, OpenRecord};
@@ -14,6 +14,17 @@ pub(super) enum EarlyRecord {
     Report(Box<ReportRecord>),
     #[prost(message, tag = "60")]
     Reclaim(Box<ReclaimRecord>),
+    /// Rule level 27.
+    #[prost(message, tag = "61")]
+    BorrowForClient(Box<BorrowForClientRecord>),
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(super) struct BorrowForClientRecord {
+    #[prost(message, required, tag = "1")]
+    borrow: BorrowRecord,
+    #[prost(bytes = "vec", tag = "2")]
+    client: Vec<u8>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -52,6 +63,10 @@ impl TryFrom<&EarlyCommand> for EarlyRecord {
             EarlyCommand::Borrow { folder, path, for_changes } => {
                 EarlyRecord::Borrow(Box::new(BorrowRecord { folder: (&folder.key()).into(), path: path.to_string(), for_changes }))
             }
+            EarlyCommand::BorrowForClient { folder, path, for_changes, client } => {
+                let borrow = BorrowRecord { folder: (&folder.key()).into(), path: path.to_string(), for_changes };
+                EarlyRecord::BorrowForClient(Box::new(BorrowForClientRecord { borrow, client: client.to_bytes().to_vec() }))
+            }
             EarlyCommand::Report(EarlyNames { made, lost }) => EarlyRecord::Report(Box::new(ReportRecord { made, lost })),
             EarlyCommand::Reclaim { id, seal, open } => {
                 EarlyRecord::Reclaim(Box::new(ReclaimRecord { id: id.get(), seal: seal.0.into(), open: (&*open).into() }))
@@ -69,6 +84,11 @@ impl TryFrom<EarlyRecord> for EarlyCommand {
             EarlyRecord::Borrow(record) => {
                 let BorrowRecord { folder, path, for_changes } = *record;
                 EarlyCommand::Borrow { folder: folder_from(folder)?, path: path.into(), for_changes }
+            }
+            EarlyRecord::BorrowForClient(record) => {
+                let BorrowRecord { folder, path, for_changes } = record.borrow;
+                let client = record.client.try_into().ok().map(ClientGuid::from_bytes).ok_or(CodecError::Missing("client"))?;
+                EarlyCommand::BorrowForClient { folder: folder_from(folder)?, path: path.into(), for_changes, client }
             }
             EarlyRecord::Report(record) => {
                 let ReportRecord { made, lost } = *record;
@@ -95,6 +115,12 @@ mod tests {
     fn each_command_is_read_as_it_was_written() {
         let commands = [
             EarlyCommand::Borrow { folder: FileKey::default().into(), path: "a".into(), for_changes: true },
+            EarlyCommand::BorrowForClient {
+                folder: FileKey::default().into(),
+                path: "a".into(),
+                for_changes: false,
+                client: ClientGuid::from_bytes([7; 16]),
+            },
             EarlyCommand::Report(EarlyNames { made: vec![1], lost: vec![2, u64::MAX] }),
             EarlyCommand::Reclaim {
                 id: OpenId::new(3),

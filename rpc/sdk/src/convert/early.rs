@@ -1,29 +1,64 @@
-//! Requests about early answers (rule level 22).
+//! The requests of `action.proto`: about early answers (rule level 22) and stranded opens (rule
+//! level 27).
 
-use lease::{EarlyCommand, EarlyNames, OpenId, Seal};
+use lease::{Action, ConnectionId, EarlyCommand, EarlyNames, FailoverCommand, OpenId, Seal, SessionId, ShareId};
 
 use super::field::BadField;
-use super::ids::{file_key, file_key_to, name, not_zero};
+use super::ids::{client_guid, file_key, file_key_to, name, not_zero};
 use super::open::{open_from, open_to};
 use crate::proto::v1 as pb;
 use crate::proto::v1::action_request::Command as Wire;
 
-/// The command of a request over the stream.
+/// The command of a request about early answers.
 pub fn early_command_from(command: Option<&Wire>) -> Result<EarlyCommand, BadField> {
+    match newer_action_from(command)? {
+        Action::Early(command) => Ok(command),
+        _ => Err(BadField::new("command", "is not about early answers")),
+    }
+}
+
+/// The action of any request of `action.proto`.
+#[doc(hidden)]
+pub fn newer_action_from(command: Option<&Wire>) -> Result<Action, BadField> {
     Ok(match command.ok_or_else(|| BadField::new("command", "is missing, or of a kind that this node does not know"))? {
-        Wire::BorrowFirmly(pb::BorrowFirmly { folder, path, for_changes }) => {
-            EarlyCommand::Borrow { folder: file_key(folder.as_ref())?.into(), path: name("path", path)?, for_changes: *for_changes }
+        Wire::BorrowFirmly(pb::BorrowFirmly { folder, path, for_changes }) => Action::Early(EarlyCommand::Borrow {
+            folder: file_key(folder.as_ref())?.into(),
+            path: name("path", path)?,
+            for_changes: *for_changes,
+        }),
+        Wire::BorrowForClient(pb::BorrowForClient { borrow, client }) => {
+            let pb::BorrowFirmly { folder, path, for_changes } = borrow.as_ref().ok_or_else(|| BadField::missing("borrow"))?;
+            Action::Early(EarlyCommand::BorrowForClient {
+                folder: file_key(folder.as_ref())?.into(),
+                path: name("path", path)?,
+                for_changes: *for_changes,
+                client: client_guid(client)?,
+            })
         }
         Wire::ReportEarlyNames(pb::ReportEarlyNames { made, lost }) => {
-            EarlyCommand::Report(EarlyNames { made: made.clone(), lost: lost.clone() })
+            Action::Early(EarlyCommand::Report(EarlyNames { made: made.clone(), lost: lost.clone() }))
         }
         Wire::ReclaimOpen(asked) => {
             let pb::ReclaimOpen { id, seal, open } = &**asked;
-            EarlyCommand::Reclaim {
+            Action::Early(EarlyCommand::Reclaim {
                 id: OpenId::new(not_zero("id", *id)?),
                 seal: u16::try_from(*seal).ok().map(Seal).ok_or_else(|| BadField::new("seal", "has more than 16 bits"))?,
                 open: Box::new(open_from(open.as_ref().ok_or_else(|| BadField::missing("open"))?)?),
-            }
+            })
+        }
+        Wire::AcceptStrandedOpens(pb::AcceptStrandedOpens {}) => Action::Failover(FailoverCommand::Accept),
+        Wire::HandOver(pb::HandOver { connection }) => Action::Failover(FailoverCommand::HandOver(ConnectionId::new(*connection))),
+        Wire::ReturnToShare(pb::ReturnToShare { session, share }) => {
+            Action::Failover(FailoverCommand::Return { session: SessionId::new(*session), share: ShareId::new(*share) })
+        }
+        Wire::BorrowOpen(pb::OpenOfSession { session, open }) => {
+            Action::Failover(FailoverCommand::Borrow { session: SessionId::new(*session), open: OpenId::new(*open) })
+        }
+        Wire::GiveOpenBack(pb::OpenOfSession { session, open }) => {
+            Action::Failover(FailoverCommand::GiveBack { session: SessionId::new(*session), open: OpenId::new(*open) })
+        }
+        Wire::LoseOpen(pb::OpenOfSession { session, open }) => {
+            Action::Failover(FailoverCommand::Lose { session: SessionId::new(*session), open: OpenId::new(*open) })
         }
     })
 }
@@ -34,10 +69,30 @@ pub(crate) fn early_command_to(command: EarlyCommand) -> Option<Wire> {
         EarlyCommand::Borrow { folder, path, for_changes } => {
             Wire::BorrowFirmly(pb::BorrowFirmly { folder: Some(file_key_to(&folder.key())), path: path.to_string(), for_changes })
         }
+        EarlyCommand::BorrowForClient { folder, path, for_changes, client } => {
+            let borrow = pb::BorrowFirmly { folder: Some(file_key_to(&folder.key())), path: path.to_string(), for_changes };
+            Wire::BorrowForClient(pb::BorrowForClient { borrow: Some(borrow), client: client.to_bytes().to_vec().into() })
+        }
         EarlyCommand::Report(EarlyNames { made, lost }) => Wire::ReportEarlyNames(pb::ReportEarlyNames { made, lost }),
         EarlyCommand::Reclaim { id, seal, open } => {
             Wire::ReclaimOpen(Box::new(pb::ReclaimOpen { id: id.get(), seal: seal.0.into(), open: Some(open_to(*open)) }))
         }
+        _ => return None,
+    })
+}
+
+/// The command for the wire. None if this version of the SDK does not know it.
+pub(crate) fn failover_command_to(command: FailoverCommand) -> Option<Wire> {
+    let open_of = |session: SessionId, open: OpenId| pb::OpenOfSession { session: session.get(), open: open.get() };
+    Some(match command {
+        FailoverCommand::Accept => Wire::AcceptStrandedOpens(pb::AcceptStrandedOpens {}),
+        FailoverCommand::HandOver(connection) => Wire::HandOver(pb::HandOver { connection: connection.get() }),
+        FailoverCommand::Return { session, share } => {
+            Wire::ReturnToShare(pb::ReturnToShare { session: session.get(), share: share.get() })
+        }
+        FailoverCommand::Borrow { session, open } => Wire::BorrowOpen(open_of(session, open)),
+        FailoverCommand::GiveBack { session, open } => Wire::GiveOpenBack(open_of(session, open)),
+        FailoverCommand::Lose { session, open } => Wire::LoseOpen(open_of(session, open)),
         _ => return None,
     })
 }

@@ -7,6 +7,7 @@ use tokio::sync::oneshot;
 
 use super::Server;
 use crate::convert::command_to;
+use crate::outgoing::Outgoing;
 use crate::parkable::PendingCall;
 use crate::pending::{self, Asker};
 use crate::proto::v1::request::Command as Wire;
@@ -41,15 +42,18 @@ impl Server {
     /// Asks for whatever a server may ask for, and waits for the answer for at most the call timeout. Returns the log index of the answer too: for
     /// a request that had to be repeated, the one of the repeat.
     pub async fn call(&self, command: &Command) -> Result<(u64, Outcome), CallError> {
+        self.call_with(wire(command)?.into()).await
+    }
+
+    pub(super) async fn call_with(&self, command: Outgoing) -> Result<(u64, Outcome), CallError> {
         let timeout = self.inner.call_timeout;
-        let command = wire(command)?;
         let (timer, _wait) = (Timer::start(), Wait::for_log());
         let asked = async {
             let permit = self.inner.orders.reserve().await.map_err(|_| CallError::Fenced)?;
             let (answer, answered) = oneshot::channel();
             let asker = Asker::Caller { answer, parked: None };
             let sequence = self.inner.sequences.with_next(|sequence| {
-                permit.send(Order::Ask { sequence, command: command.into(), asker });
+                permit.send(Order::Ask { sequence, command, asker });
                 sequence
             });
             let answer = answered.await.map_or(Err(CallError::Fenced), Reply::take);

@@ -2,19 +2,37 @@
 
 use std::time::Duration;
 
-use lease::{Command, FileKey, OpenId, Outcome, Reconnect, SessionId};
+use lease::{Command, FailoverCommand, FileKey, OpenId, Outcome, Reconnect, SessionId};
 
 use super::Server;
+use crate::convert::failover_command_to;
+use crate::outgoing::Outgoing;
 use crate::parkable::unexpected;
 use crate::session::Order;
 use crate::{CallError, Reconnected};
 
+fn reconnected((index, outcome): (u64, Outcome)) -> Result<Reconnected, CallError> {
+    let Outcome::Reconnected { open, lease, oplock, durable, before } = outcome else { return Err(unexpected(&outcome)) };
+    Ok(Reconnected { open, lease, oplock, durable, before: *before, index })
+}
+
 impl Server {
     /// Reconnects an open that was kept for its client (MS-SMB2 3.3.5.9.7, 3.3.5.9.12).
     pub async fn reconnect(&self, reconnect: Reconnect) -> Result<Reconnected, CallError> {
-        let (index, outcome) = self.call(&Command::Reconnect(reconnect)).await?;
-        let Outcome::Reconnected { open, lease, oplock, durable, before } = outcome else { return Err(unexpected(&outcome)) };
-        Ok(Reconnected { open, lease, oplock, durable, before: *before, index })
+        reconnected(self.call(&Command::Reconnect(reconnect)).await?)
+    }
+
+    /// Sends a request about stranded opens, and waits for its answer.
+    #[doc(hidden)]
+    pub async fn call_failover(&self, command: FailoverCommand) -> Result<(u64, Outcome), CallError> {
+        let unknown = || CallError::Invalid("command: this version of the SDK does not know it".to_owned());
+        self.call_with(Outgoing::Action(failover_command_to(command).ok_or_else(unknown)?)).await
+    }
+
+    /// See [`FailoverCommand::Borrow`].
+    #[doc(hidden)]
+    pub async fn borrow_open(&self, session: SessionId, open: OpenId) -> Result<Reconnected, CallError> {
+        reconnected(self.call_failover(FailoverCommand::Borrow { session, open }).await?)
     }
 
     /// Has an open kept without a connection, whatever it caches (MS-SMB2 3.3.5.15.9); a timeout of zero stands for the default. Returns how

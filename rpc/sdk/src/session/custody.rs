@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use lease::{Action, Command, CustodyAction, Outcome, Rejection, Sequence};
 
 use super::{Asker, Ended, Session};
-use crate::convert::{action_from, command_from, command_to, early_command_from, early_command_to};
+use crate::convert::{action_from, command_from, command_to, early_command_to, newer_action_from};
 use crate::outgoing::Outgoing;
 use crate::{Evicted, Notice};
 
@@ -19,9 +19,11 @@ impl Session {
             Outgoing::Intent(wire) => {
                 matches!(action_from(Some(wire)), Ok(Action::Intent(command)) if !custodian.admit_intent(Sequence::new(sequence), &command))
             }
-            Outgoing::Action(wire) => {
-                early_command_from(Some(wire)).is_ok_and(|command| !custodian.admit_early(Sequence::new(sequence), &command))
-            }
+            Outgoing::Action(wire) => match newer_action_from(Some(wire)) {
+                Ok(Action::Early(command)) => !custodian.admit_early(Sequence::new(sequence), &command),
+                Ok(Action::Failover(command)) => !custodian.admit_failover(Sequence::new(sequence), command),
+                _ => false,
+            },
         });
         self.table.add(sequence, command, asker);
         if held == Some(true) {

@@ -8,6 +8,7 @@ use super::{Asker, RENEWALS_PENDING_MAX, Session};
 use crate::free::Uses;
 use crate::outgoing::Outgoing;
 use crate::proto::v1 as pb;
+use crate::proto::v1::action_request::Command as ActionWire;
 use crate::proto::v1::intent_request::Command as IntentWire;
 use crate::proto::v1::request::Command as Wire;
 
@@ -73,8 +74,15 @@ impl Session {
     pub(super) fn give_up_use(&self, command: Outgoing) -> Outgoing {
         match command {
             Outgoing::Command(command) => self.give_up_use_for(command).into(),
-            Outgoing::Intent(IntentWire::KeepAtClose(pb::KeepAtClose { open, .. })) => {
+            Outgoing::Intent(IntentWire::KeepAtClose(pb::KeepAtClose { open, .. }))
+            | Outgoing::Action(
+                ActionWire::GiveOpenBack(pb::OpenOfSession { open, .. }) | ActionWire::LoseOpen(pb::OpenOfSession { open, .. }),
+            ) => {
                 self.free.lock().opens.close(OpenId::new(open));
+                command
+            }
+            Outgoing::Action(ActionWire::HandOver(pb::HandOver { connection })) => {
+                self.free.lock().opens.disconnect(ConnectionId::new(connection));
                 command
             }
             Outgoing::Intent(_) | Outgoing::Action(_) => command,

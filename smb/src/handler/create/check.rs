@@ -74,13 +74,22 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
 
 /// Adds the POSIX extensions and the habits of Linux to an open, as far as its client has them.
 pub(super) fn with_client_traits(wanted: Wanted, context: &Context, request: &CreateRequest<'_>) -> Result<Wanted, NtStatus> {
-    let wanted = if context.linux_client().is_some() { wanted.of_linux() } else { wanted };
+    let wanted = if is_of_linux(context, request) { wanted.of_linux() } else { wanted };
     let Some(mode) = posix::requested_mode(&request.contexts).map_err(malformed)?.filter(|_| context.posix) else {
         return Ok(wanted);
     };
     // Without a mode Linux sends 0xFFFF, or 0 when it expects the file to exist.
     let is_given = mode < 0xFFFF && (mode != 0 || wanted.disposition == CreateDisposition::Create);
     Ok(wanted.with_posix_extensions(is_given.then_some(mode & 0o7777)))
+}
+
+/// True if the request comes from Linux' SMB client. With `vers=3.0` or `2.1` only its contexts show
+/// that: beside a durable open Linux asks for the file's id, and Windows and Macs for the maximal access.
+fn is_of_linux(context: &Context, request: &CreateRequest<'_>) -> bool {
+    let contexts = &request.contexts;
+    let wants_durable = contexts.durable || contexts.durable_v2.is_some();
+    let has_its_contexts = wants_durable && contexts.on_disk_id && contexts.maximal_access.is_none();
+    context.linux_client().is_some() || has_its_contexts && context.life.service.strands_opens()
 }
 
 pub(super) fn desired_access(request: &CreateRequest<'_>) -> Result<AccessMask, NtStatus> {

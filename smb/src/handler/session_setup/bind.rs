@@ -66,7 +66,8 @@ fn check(there: Settled, here: Settled, signed: bool) -> Result<(), NtStatus> {
     if gmac(there) && !gmac(here) {
         return Err(NtStatus::REQUEST_OUT_OF_SEQUENCE);
     }
-    if gmac(here) && !gmac(there) {
+    // The client has signed the bind with a nonce that the session's first connection uses too.
+    if gmac(here) {
         return Err(NtStatus::NOT_SUPPORTED);
     }
     if !here.dialect.is_3x() {

@@ -12,7 +12,6 @@ const OLD: Settled = Settled { dialect: Dialect::SMB_2_1, cipher: None, signing:
 #[test]
 fn a_connection_is_bound_that_has_come_to_the_same() {
     assert_eq!(check(CMAC, CMAC, true), Ok(()));
-    assert_eq!(check(GMAC, GMAC, true), Ok(()));
     assert_eq!(check(CMAC, HMAC, true), Ok(()), "how it signs may differ, but for AES-GMAC");
 }
 
@@ -33,7 +32,8 @@ fn a_connection_of_2_1_is_bound_to_nothing() {
 }
 
 #[test]
-fn aes_gmac_is_for_all_connections_or_none_and_counts_before_all_else() {
+fn aes_gmac_allows_no_bind_and_counts_before_all_else() {
+    assert_eq!(check(GMAC, GMAC, true), Err(NtStatus::NOT_SUPPORTED));
     for other in [CMAC, HMAC, OLD, Settled { cipher: None, ..CMAC }] {
         assert_eq!(check(GMAC, other, true), Err(NtStatus::REQUEST_OUT_OF_SEQUENCE), "{other:?}");
         assert_eq!(check(other, GMAC, true), Err(NtStatus::NOT_SUPPORTED), "{other:?}");

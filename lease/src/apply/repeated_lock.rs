@@ -1,0 +1,84 @@
+//! Mends the locks of Linux whose answers or unlocks were lost in a failover (rule level 27).
+//!
+//! Linux gives its lock requests no sequence numbers. But it checks each new request against the
+//! locks that it knows on the file, and sends none that conflicts with them. So such a request
+//! proves that Linux does not know the lock in its way.
+
+use std::collections::BTreeSet;
+
+use super::Step;
+use crate::id::{FileKey, OpenId, SessionId};
+use crate::range::{Lock, LockOwner, RangeLock};
+use crate::state::{File, Handle, Keyed, LockRecord, OpenRecord, State, Waiting};
+
+impl File {
+    /// True if a request through this open proves that its client does not know the `held` lock.
+    fn is_unknown_lock(&self, through: &OpenRecord, asked: RangeLock, held: &LockRecord) -> bool {
+        let LockOwner::Open(holder) = held.owner else { return false };
+        let in_doubt = |open| self.handle(open).and_then(|handle| handle.locks_in_doubt);
+        if in_doubt(holder).is_none_or(|last| held.number > last) {
+            return false;
+        }
+        if holder == through.id {
+            // Several processes can have the same shared lock through one open.
+            return asked.exclusive && asked == held.lock;
+        }
+        // An older open may repeat a request that Linux has checked before it knew the lock.
+        let is_new = self.handle(through.id).is_some_and(|handle| handle.is_of_linux() && handle.locks_in_doubt.is_none());
+        // Linux has one list of locks for each lease.
+        let has_same_lease = through.key().is_some() && self.open(holder).is_some_and(|open| open.hold() == through.hold());
+        is_new && has_same_lease && (asked.exclusive || held.lock.exclusive)
+    }
+
+    /// True if an unlock through this open may repeat one whose answer was lost.
+    pub(super) fn may_repeat_unlock(&self, open: OpenId) -> bool {
+        self.handle(open).is_some_and(|handle| handle.locks_in_doubt.is_some())
+    }
+}
+
+impl State {
+    /// The opens through which a session has a lock request parked.
+    fn opens_with_parked_locks(&self, session: SessionId) -> BTreeSet<OpenId> {
+        let open_of = |request| {
+            let file = self.file(self.index().parked.get(&request)?)?;
+            let parked = file.parked().iter().find(|parked| parked.request == request)?;
+            if let Waiting::Lock(lock) = &parked.waiting { Some(lock.open) } else { None }
+        };
+        self.index().parked_of(session).filter_map(open_of).collect()
+    }
+}
+
+impl Step<'_> {
+    /// Notes which answers a Linux client may miss, because its session is about to end.
+    pub(super) fn doubt_locks(&mut self, session: SessionId) {
+        let waiting = self.state.opens_with_parked_locks(session);
+        for (open, hash) in self.state.index().opens_of(session) {
+            let Some(record) = self.state.file_of_open(open, hash) else { continue };
+            if !record.handle(open).is_some_and(Handle::is_of_linux) {
+                continue;
+            }
+            // A second process may wait through the same open for a lock that Linux knows well.
+            let last = if waiting.contains(&open) { 0 } else { self.state.meta().tickets };
+            let file = record.key().clone();
+            self.state.edit_file(&file).edit_handle(open, |handle| handle.locks_in_doubt = Some(last));
+        }
+    }
+
+    /// Removes the locks in the way of a request that its own client does not know.
+    pub(super) fn drop_unknown_locks(&mut self, file: &FileKey, asked: &Lock) {
+        let Some(record) = self.state.file(file) else { return };
+        let Some((through, locks)) = record.open(asked.open).zip(record.locks()) else { return };
+        if !record.handle(asked.open).is_some_and(Handle::is_of_linux) {
+            return;
+        }
+        let mut unknown = BTreeSet::new();
+        for lock in asked.locks.iter().filter(|lock| lock.range.is_valid()) {
+            let held = locks.overlapping(lock.range).filter(|held| record.is_unknown_lock(through, *lock, held));
+            unknown.extend(held.map(|held| held.number));
+        }
+        for number in unknown {
+            self.state.edit_file(file).remove_lock(number);
+            self.wake.insert(file.clone());
+        }
+    }
+}

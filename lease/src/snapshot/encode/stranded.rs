@@ -1,0 +1,38 @@
+//! Stranded and lost opens, to and from records.
+
+use crate::id::OpenId;
+use crate::snapshot::wire;
+use crate::state::{LostOpens, Stranded, StrandedStage};
+use crate::time::LogTime;
+
+pub(super) fn stranded(Stranded { stage, is_back, answered_at }: Stranded) -> wire::Stranded {
+    let stage = match stage {
+        StrandedStage::Protected => 0,
+        StrandedStage::Asked => 1,
+        StrandedStage::Yielding => 2,
+        StrandedStage::Lost => 3,
+    };
+    wire::Stranded { stage, is_back, answered_at }
+}
+
+pub(super) fn stranded_from(wire::Stranded { stage, is_back, answered_at }: wire::Stranded) -> Option<Stranded> {
+    let stage = match stage {
+        0 => StrandedStage::Protected,
+        1 => StrandedStage::Asked,
+        2 => StrandedStage::Yielding,
+        3 => StrandedStage::Lost,
+        _ => return None,
+    };
+    Some(Stranded { stage, is_back, answered_at })
+}
+
+pub(super) fn lost_opens(LostOpens { ranges, until }: &LostOpens) -> wire::LostOpens {
+    let bounds = ranges.iter().flat_map(|(first, last)| [first.get(), last.get()]).collect();
+    wire::LostOpens { bounds, until: until.as_millis() }
+}
+
+pub(in crate::snapshot) fn lost_opens_from(wire::LostOpens { bounds, until }: wire::LostOpens) -> Option<LostOpens> {
+    let (pairs, []) = bounds.as_chunks() else { return None };
+    let ranges = pairs.iter().map(|[first, last]| (OpenId::new(*first), OpenId::new(*last))).collect();
+    bounds.is_sorted().then_some(LostOpens { ranges, until: LogTime::from_millis(until) })
+}
