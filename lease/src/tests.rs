@@ -30,6 +30,7 @@ mod requests;
 mod seed;
 mod shortcuts;
 mod snapshot;
+mod stranded;
 mod streams;
 mod text;
 mod touched;

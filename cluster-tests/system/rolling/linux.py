@@ -4,12 +4,12 @@ It runs whole rounds until `--seconds` are over.
 """
 
 import time
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from functools import partial
 from pathlib import Path
 
 from harness.guest import Linux, booted
-from harness.host import equal
+from harness.host import PATIENCE, equal
 from harness.machines import NODES
 from harness.options import OPTIONS, require_known
 from harness.runner import Checks
@@ -21,6 +21,7 @@ from rolling import programs
 SMB = "user=alice,pass=secret,hard,nosharesock"
 # Linux' SMB client needs a few seconds to reconnect, and has to get work done between two faults.
 BETWEEN_FAULTS_SECONDS = 4
+COUNTERS = ("kept-counter", "opened-counter")
 # The programs on one share, which each mount starts.
 Running = dict[str, Future[int]]
 
@@ -35,7 +36,7 @@ def mount(linux: Linux, share: str) -> dict[str, Path]:
 
 
 def start_programs(linux: Linux, calls: ThreadPoolExecutor, points: dict[str, Path]) -> Running:
-    for counter in ("kept-counter", "opened-counter"):
+    for counter in COUNTERS:
         linux.call((points["nfs"] / counter).write_bytes, bytes(programs.COUNTER_BYTES))
     for name, point in points.items():
         # Nobody else uses an `untried` file before the end, so Linux keeps its lock to itself.
@@ -64,6 +65,10 @@ def upgrade(lab: Lab, node: int) -> None:
     time.sleep(BETWEEN_FAULTS_SECONDS)
 
 
+def describe_counters(lab: Lab, shares: list[str]) -> str:
+    return "\n".join(lab.tenure("file", "who", f"{share}/{counter}").stdout for share in shares for counter in COUNTERS)
+
+
 def finish_idle_files(linux: Linux, points: dict[str, Path]) -> None:
     """Another file gets the name of each idle file, before its program goes on."""
     nfs = points["nfs"]
@@ -78,7 +83,7 @@ def finish_idle_files(linux: Linux, points: dict[str, Path]) -> None:
 def verify(folder: Path, names: list[str], done: dict[str, int]) -> None:
     """Reads the results from the storage itself."""
     assert all(done.values()), f"a program has done nothing: {done}"
-    for counter in ("kept-counter", "opened-counter"):
+    for counter in COUNTERS:
         equal(int.from_bytes((folder / counter).read_bytes(), "big"), sum(done[f"count {name}"] for name in names))
     for name in names:
         equal([(folder / f"{name}-{kind}").read_text() for kind in ("renamed", "untried", "tried")], ["first,second", "first,second", "another file"])
@@ -107,6 +112,8 @@ def programs_lose_nothing(storage: str) -> None:
                     rounds += 1
             finally:
                 linux.call(programs.STOP.touch)
+            _, waiting = wait([program for share in shares for program in running[share].values()], PATIENCE)
+            assert not waiting, f"{len(waiting)} programs still wait:\n{describe_counters(lab, shares)}"
             done = {share: {name: program.result() for name, program in running[share].items()} for share in shares}
             for share in shares:
                 require_locks(linux, points[share], "tried")

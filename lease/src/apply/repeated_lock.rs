@@ -53,14 +53,17 @@ impl Step<'_> {
     pub(super) fn doubt_locks(&mut self, session: SessionId) {
         let waiting = self.state.opens_with_parked_locks(session);
         for (open, hash) in self.state.index().opens_of(session) {
-            let Some(record) = self.state.file_of_open(open, hash) else { continue };
-            if !record.handle(open).is_some_and(Handle::is_of_linux) {
-                continue;
-            }
+            let Some(file) = self.state.file_of_open(open, hash).map(|record| record.key().clone()) else { continue };
             // A second process may wait through the same open for a lock that Linux knows well.
             let last = if waiting.contains(&open) { 0 } else { self.state.meta().tickets };
-            let file = record.key().clone();
-            self.state.edit_file(&file).edit_handle(open, |handle| handle.locks_in_doubt = Some(last));
+            self.doubt_locks_of(&file, open, last);
+        }
+    }
+
+    /// Notes that Linux may not know an open's locks with a number up to `last`.
+    pub(super) fn doubt_locks_of(&mut self, file: &FileKey, open: OpenId, last: u64) {
+        if self.state.file(file).and_then(|record| record.handle(open)).is_some_and(Handle::is_of_linux) {
+            self.state.edit_file(file).edit_handle(open, |handle| handle.locks_in_doubt = Some(last));
         }
     }
 

@@ -127,6 +127,8 @@ impl Step<'_> {
             };
             let left = self.state.adrift_of(client).filter(is_left).map(|(file, open)| (file.key().clone(), open.id));
             for (file, open) in left.collect::<Vec<_>>() {
+                // The session may have borrowed the open for a lock whose answer the client has missed.
+                self.doubt_locks_of(&file, open, self.state.meta().tickets);
                 self.leave_stranded_open(&file, open, loss);
             }
         }

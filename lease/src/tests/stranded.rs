@@ -1,0 +1,203 @@
+//! Stranded opens, in the cases that `tests/failover` does not simulate.
+
+use std::time::Duration;
+
+use super::intents::answers;
+use super::world::{World, client, file, leased, open};
+use crate::limits::{LOST_OPENS_KEPT, RECONNECT_AWAITED};
+use crate::{
+    Action, ByteRange, Caching, Command, ConnectionId, DurableRequest, Effect, FailoverCommand, Lock, OPTION_MAY_BE_ABANDONED,
+    OldHandle, Open, OpenId, Outcome, RangeLock, Reconnect, Rejection, STRANDED_OPENS_SINCE, SessionId, Share, ShareId, Unlock,
+};
+
+const RANGE: ByteRange = ByteRange::new(0, 8);
+
+/// A Linux client with one open of file 1, under a lease.
+struct Linux {
+    world: World,
+    server: u64,
+    connection: u64,
+    session: SessionId,
+    open: OpenId,
+}
+
+impl Linux {
+    fn new(caching: Caching) -> Linux {
+        let mut world = World::under(STRANDED_OPENS_SINCE);
+        for server in [1, 2] {
+            world.act(server, Action::Failover(FailoverCommand::Accept));
+        }
+        let mut linux = Linux { world, server: 1, connection: 0, session: SessionId::new(0), open: OpenId::new(0) };
+        linux.log_on("ann");
+        let request =
+            Open { durable: Some(DurableRequest::V1), options: OPTION_MAY_BE_ABANDONED, ..leased(linux.session, 1, caching) };
+        linux.open = linux.world.open_id(1, request);
+        linux
+    }
+
+    fn log_on(&mut self, user: &str) {
+        self.connection += 1;
+        let start = Command::StartSession {
+            client: client(1),
+            connection: ConnectionId::new(self.connection),
+            user: Some(user.into()),
+            previous: None,
+            id: None,
+        };
+        let Ok(Outcome::SessionStarted { session }) = self.world.outcome(self.server, start) else { panic!("no session") };
+        self.session = session;
+    }
+
+    fn send(&mut self, command: FailoverCommand) -> Result<Outcome, Rejection> {
+        answers(&self.world.act(self.server, Action::Failover(command)).1).remove(0)
+    }
+
+    fn leave(&mut self) {
+        self.send(FailoverCommand::HandOver(ConnectionId::new(self.connection))).unwrap();
+        self.server = 3 - self.server;
+    }
+
+    fn fail_over(&mut self) {
+        self.leave();
+        self.log_on("ann");
+        self.send(FailoverCommand::Return { session: self.session, share: ShareId::default() }).unwrap();
+    }
+
+    fn borrow(&mut self) -> Result<Outcome, Rejection> {
+        self.send(FailoverCommand::Borrow { session: self.session, open: self.open })
+    }
+
+    fn through_old_handle(&mut self, command: Command) -> Result<Outcome, Rejection> {
+        self.borrow()?;
+        let answer = self.world.outcome(self.server, command);
+        self.send(FailoverCommand::GiveBack { session: self.session, open: self.open }).unwrap();
+        answer
+    }
+
+    fn lock(&mut self) -> Result<Outcome, Rejection> {
+        self.through_old_handle(lock(self.session, self.open))
+    }
+
+    fn unlock(&mut self) -> Result<Outcome, Rejection> {
+        self.through_old_handle(Command::Unlock(Unlock {
+            session: self.session,
+            open: self.open,
+            ranges: vec![RANGE],
+            sequence: None,
+        }))
+    }
+
+    fn reconnect(&mut self) -> Result<Outcome, Rejection> {
+        let request = Reconnect {
+            session: self.session,
+            open: Some(self.open),
+            file: None,
+            create_guid: None,
+            persistent: false,
+            lease: None,
+        };
+        self.world.outcome(self.server, Command::Reconnect(request))
+    }
+
+    /// Lets time pass while both servers renew their registrations. Returns the answers to parked requests.
+    fn wait(&mut self, time: Duration, step: Duration) -> Vec<Result<Outcome, Rejection>> {
+        let end = self.world.now.after(time);
+        let mut effects = Vec::new();
+        while self.world.now < end {
+            effects.extend(self.world.advance(step));
+            for server in [1, 2] {
+                self.world.ask(server, Command::RenewServer);
+            }
+        }
+        answers(&effects)
+    }
+}
+
+fn lock(session: SessionId, open: OpenId) -> Command {
+    let locks = vec![RangeLock { range: RANGE, exclusive: true }];
+    Command::Lock(Lock { session, open, locks, wait: false, sequence: None, allocation: 8 })
+}
+
+#[test]
+fn the_commands_need_their_rule_level() {
+    let mut world = World::under(STRANDED_OPENS_SINCE - 1);
+    assert_eq!(answers(&world.act(1, Action::Failover(FailoverCommand::Accept)).1), [Err(Rejection::InvalidParameter)]);
+}
+
+#[test]
+fn a_lock_or_an_unlock_whose_answer_is_lost_can_be_repeated() {
+    let mut linux = Linux::new(Caching::None);
+    linux.fail_over();
+    assert_eq!(linux.lock(), Ok(Outcome::Locked));
+    assert_eq!(linux.lock(), Err(Rejection::LockNotGranted));
+    linux.fail_over();
+    assert_eq!(linux.lock(), Ok(Outcome::Locked));
+    assert_eq!(linux.unlock(), Ok(Outcome::Unlocked));
+    linux.fail_over();
+    assert_eq!(linux.unlock(), Ok(Outcome::Unlocked));
+    let session = linux.world.session(1, 2, 99);
+    let rival = linux.world.open_id(1, open(session));
+    assert_eq!(linux.world.outcome(1, lock(session, rival)), Ok(Outcome::Locked));
+}
+
+#[test]
+fn only_its_own_user_borrows_an_open() {
+    let mut linux = Linux::new(Caching::RWH);
+    linux.leave();
+    linux.log_on("bob");
+    assert_eq!(linux.borrow(), Err(Rejection::NoSuchDurableOpen));
+    assert_eq!(linux.reconnect(), Err(Rejection::AccessDenied));
+}
+
+#[test]
+fn a_share_mode_meets_a_stranded_open_only_if_its_client_still_knows_it() {
+    for is_known in [true, false] {
+        let mut linux = Linux::new(Caching::None);
+        linux.fail_over();
+        let session = linux.world.session(1, 2, 99);
+        let effects = linux.world.ask(1, Command::Open(Open { share: Share(0), ..open(session) }));
+        assert!(matches!(effects[..], [Effect::Break(_), Effect::Parked { .. }]), "{effects:?}");
+        if is_known {
+            assert!(answers(&linux.world.acknowledge(2, 1, 1, Caching::None)).contains(&Err(Rejection::SharingViolation)));
+            assert!(linux.reconnect().is_ok());
+        } else {
+            assert!(matches!(linux.wait(RECONNECT_AWAITED, Duration::from_millis(250))[..], [Ok(Outcome::Opened { .. })]));
+            assert_eq!(linux.reconnect(), Err(Rejection::FileForcedClosed));
+        }
+    }
+}
+
+#[test]
+fn a_client_is_not_silent_while_its_server_is() {
+    let mut linux = Linux::new(Caching::RWH);
+    linux.fail_over();
+    let session = linux.world.session(1, 2, 99);
+    linux.world.parks(1, Command::Open(open(session)));
+    for _ in 0..5 {
+        assert_eq!(answers(&linux.world.advance(RECONNECT_AWAITED)), []);
+    }
+    assert!(linux.reconnect().is_ok());
+}
+
+#[test]
+fn an_open_whose_file_is_gone_stays_lost_until_its_client_has_been_away_for_a_day() {
+    let mut linux = Linux::new(Caching::RWH);
+    linux.fail_over();
+    linux.reconnect().unwrap();
+    linux.send(FailoverCommand::Lose { session: linux.session, open: linux.open }).unwrap();
+    assert!(linux.world.state.file(&file(1)).is_none());
+    linux.wait(LOST_OPENS_KEPT * 2, Duration::from_secs(500));
+    assert_eq!(linux.world.state.old_handle(linux.session, linux.open), Some(OldHandle::Lost(None)));
+    assert_eq!(linux.reconnect(), Err(Rejection::FileForcedClosed));
+    linux.leave();
+    linux.wait(LOST_OPENS_KEPT, Duration::from_secs(500));
+    assert!(linux.world.state.client(client(1)).is_none());
+}
+
+#[test]
+fn a_client_that_disconnects_by_itself_keeps_no_lock_without_write_caching() {
+    let mut linux = Linux::new(Caching::RH);
+    linux.world.outcome(1, lock(linux.session, linux.open)).unwrap();
+    linux.world.ask(1, Command::Disconnect { connection: ConnectionId::new(linux.connection) });
+    assert!(linux.world.state.file(&file(1)).is_none());
+}
