@@ -40,8 +40,8 @@ pub enum FailoverCommand {
         /// The open.
         open: OpenId,
     },
-    /// The server cannot find the file of an open that Linux wants back. The table refuses each
-    /// further reconnect with `FileForcedClosed`.
+    /// The server cannot give Linux an open back, because its file is gone or it is a contested
+    /// orphan. The table refuses each further reconnect with `FileForcedClosed`.
     Lose {
         /// The session that has the open.
         session: SessionId,

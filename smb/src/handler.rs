@@ -35,8 +35,8 @@ pub(crate) type Answer = Result<NtStatus, NtStatus>;
 pub(crate) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let answered = answer_command(context, message, out).await;
     match context.missing_open.take() {
-        Some((open, seal)) if answered == Err(NtStatus::FILE_CLOSED) && context.is_of_returned_client() => {
-            Box::pin(old_handle::answer(context, open, seal, message, out)).await
+        Some((open, seal)) if answered.is_err() && context.is_of_returned_client() => {
+            old_handle::answer(context, open, seal, message, out).await
         }
         _ => answered,
     }

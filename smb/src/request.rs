@@ -46,8 +46,8 @@ pub(crate) struct Context {
     is_late: bool,
     /// The open that the request names, with its seal, if the session does not have that open.
     pub(crate) missing_open: Option<(OpenId, Option<Seal>)>,
-    /// The stranded open that the session has borrowed for this request.
-    pub(crate) borrowed: Option<Arc<crate::open::Open>>,
+    /// The stranded opens that the session has borrowed for this request. A copy can need two.
+    pub(crate) borrowed: Vec<Arc<crate::open::Open>>,
     /// Nothing of its compound follows.
     last: bool,
     /// Of a CREATE whose frame closes the open again.
@@ -101,7 +101,7 @@ impl Context {
             outstanding,
             is_late: false,
             missing_open: None,
-            borrowed: None,
+            borrowed: Vec::new(),
             last,
             purpose,
             next: None,
@@ -146,10 +146,7 @@ impl Context {
         // Before anything else the tree has to be there (MS-SMB2 3.3.5.2.11).
         let tree = self.header.target.tree_id().map(|id| self.session()?.tree(id)).transpose()?;
         let id = self.open_id(asked)?;
-        let Some(open) = self.session()?.open(id).or_else(|| self.borrowed_open(id)) else {
-            self.missing_open = Some((id, crate::server_identity::seal_of(asked)));
-            return Err(NtStatus::FILE_CLOSED);
-        };
+        let open = self.find_open(id, crate::server_identity::seal_of(asked)).ok_or(NtStatus::FILE_CLOSED)?;
         if tree.is_some_and(|tree| tree.id != open.tree) {
             return Err(NtStatus::FILE_CLOSED);
         }
@@ -158,8 +155,17 @@ impl Context {
         Ok(open)
     }
 
+    /// Notes a missing open, so that the server can borrow it and try the request again.
+    pub(crate) fn find_open(&mut self, id: OpenId, seal: Option<Seal>) -> Option<Arc<crate::open::Open>> {
+        let open = self.session.as_ref()?.open(id).or_else(|| self.borrowed_open(id));
+        if open.is_none() {
+            self.missing_open = Some((id, seal));
+        }
+        open
+    }
+
     pub(crate) fn borrowed_open(&self, id: OpenId) -> Option<Arc<crate::open::Open>> {
-        self.borrowed.clone().filter(|open| open.id == id)
+        self.borrowed.iter().find(|open| open.id == id).cloned()
     }
 
     /// True if the session replaces one that its client has lost.

@@ -7,6 +7,7 @@ import struct
 import subprocess
 import threading
 import time
+import traceback
 from multiprocessing.connection import Connection, Listener
 from pathlib import Path
 
@@ -110,6 +111,7 @@ def answer(link: Connection) -> None:
         try:
             link.send((function(*arguments), None))
         except Exception as error:  # noqa: BLE001 - the check raises it again
+            error.add_note("".join(traceback.format_tb(error.__traceback__)))
             link.send((None, error))
 
 

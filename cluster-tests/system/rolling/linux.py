@@ -87,6 +87,7 @@ def verify(folder: Path, names: list[str], done: dict[str, int]) -> None:
         equal(int.from_bytes((folder / counter).read_bytes(), "big"), sum(done[f"count {name}"] for name in names))
     for name in names:
         equal([(folder / f"{name}-{kind}").read_text() for kind in ("renamed", "untried", "tried")], ["first,second", "first,second", "another file"])
+        equal((folder / f"{name}-untried.copy").read_text(), "first,")
         lines = range(done.get(f"log {name}", 0))
         for generation, first in enumerate(lines[:: programs.LINES_PER_LOG]):
             rotated = folder / f"{name}.{generation}"

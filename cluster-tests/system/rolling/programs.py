@@ -106,6 +106,8 @@ def end_idle(path: Path) -> None:
     """Uses an idle file in the ways for which Linux does not reconnect it, and then writes to it."""
     file = IDLE.pop(path)
     os.fsync(file)
+    with path.with_suffix(".copy").open("wb") as copy:
+        os.copy_file_range(file, copy.fileno(), len(b"first,"), 0, 0)
     fcntl.flock(file, fcntl.LOCK_UN)
     fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
     os.write(file, b"second")

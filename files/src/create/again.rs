@@ -60,6 +60,11 @@ impl Share {
         wanted: Reconnecting,
         seal: Option<Seal>,
     ) -> Result<Created> {
+        let service = Arc::clone(&caller.service);
+        service.vouch_during(caller.session, self.config().share, Box::pin(self.take_back(caller, wanted, seal))).await
+    }
+
+    async fn take_back(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Reconnecting, seal: Option<Seal>) -> Result<Created> {
         let Reconnecting { open, create_guid, persistent, lease, path } = wanted;
         if open.is_none() && create_guid.is_none() {
             return Err(NotFound.into());
@@ -81,7 +86,7 @@ impl Share {
         }
         let file = found.as_ref().map(|handle| handle.key());
         let request = Reconnect { session: caller.session, open, file, create_guid, persistent, lease };
-        // Linux calls each open persistent that it has asked to be.
+        // Linux sets the persistent flag whenever it has asked for persistence, even in vain.
         let is_persistent = persistent && self.config().continuously_available;
         if path.is_none() && !is_persistent && self.volume.mount().is_of_ceph() {
             await_old_mount(caller, self, request.clone()).await?;
@@ -116,8 +121,14 @@ impl Share {
         let _room = (caller.charge(Kept::Open(0))?, caller.await_descriptors().await?);
         let service = Arc::clone(&caller.service);
         // The file comes first for the reason that `await_old_mount` gives. `serve_again` handles any error.
-        let found = caller.wait_for_storage(service.open_known(self, file, paths)).await.ok().map(Box::new);
-        let Reconnected { lease, oplock, durable, before, .. } = service.table.borrow_open(caller.session, id).await?;
+        let opening = service.vouch_during(caller.session, self.config().share, service.open_known(self, file, paths));
+        let found = caller.wait_for_storage(opening).await.ok().map(Box::new);
+        let borrowed = service.table.borrow_open(caller.session, id).await;
+        if let Err(CallError::Unavailable(_)) = borrowed {
+            // The table may yet lend the open, and no request would give it back.
+            service.end_loan(caller.session, id).await;
+        }
+        let Reconnected { lease, oplock, durable, before, .. } = borrowed?;
         let regranted = Regranted { id, seal, create_guid: None, before, lease, oplock, durable: Some(durable) };
         Ok(serve_again(caller, self, regranted, (None, found)).await?.open)
     }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lease::{EarlyCommand, OpenId, Rejection, Seal};
+use lease::{EarlyCommand, FailoverCommand, OpenId, Rejection, Seal};
 use storage::Error::{AccessDenied, InvalidName, IsDirectory, NotDirectory, NotFound, PathNotFound};
 use tenure_boxed::boxed;
 use tenure_sdk::CallError;
@@ -54,6 +54,7 @@ impl Share {
             && reconnected.as_ref().err() == Some(&unknown)
             && caller.service.read_table(move |state| state.is_contested_orphan(id)).await?
         {
+            caller.service.table.call_failover(FailoverCommand::Lose { session: caller.session, open: id }).await?;
             return Err(Error::Rejected(Rejection::FileForcedClosed));
         }
         reconnected

@@ -1,8 +1,8 @@
 //! Tells the table when a client has to leave this node, and when it comes back (docs/stranded.md).
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use lease::{ConnectionId, CreateGuid, FailoverCommand, OldHandle, OpenId, STRANDED_OPENS_SINCE, SessionId, State};
+use lease::{ConnectionId, CreateGuid, FailoverCommand, OldHandle, OpenId, STRANDED_OPENS_SINCE, SessionId, ShareId, State};
 use tenure_boxed::boxed;
 use tenure_sdk::CallError;
 
@@ -11,8 +11,10 @@ use crate::error::Result;
 use crate::open::Open;
 use crate::share::Share;
 
-/// The pause before the service sends a request again that the table has not answered.
-const RETRY: Duration = Duration::from_millis(250);
+/// How often the service checks whether the table needs news of a returning client.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The longest time that the cluster needs to elect a leader and to give a silent server up.
+const OLD_SERVER_ENDS_WITHIN: Duration = Duration::from_secs(60);
 
 impl Service {
     /// True once every node keeps the opens of SMB clients through a failover.
@@ -59,20 +61,43 @@ impl Service {
     /// Tells the table that a client can act on the breaks of its stranded opens on a share.
     #[doc(hidden)]
     #[boxed]
-    pub async fn note_return(&self, session: SessionId, share: &Share) {
-        let share = share.config().share;
+    pub async fn note_return(&self, session: SessionId, share: ShareId) {
+        let begun = Instant::now();
         while self.allows() {
-            match self.read_since_start(session, move |state| state.needs_return(session, share)).await {
-                Ok(false) => return,
-                Ok(true) => {
-                    let answer = self.table.call_failover(FailoverCommand::Return { session, share }).await;
-                    if matches!(answer, Ok(_) | Err(CallError::Rejected(_))) {
-                        return;
-                    }
+            let look = move |state: &State| (state.needs_return(session, share), state.has_session_elsewhere(session));
+            if let Ok((needs_return, has_session_elsewhere)) = self.read_since_start(session, look).await {
+                let is_noted = !needs_return || self.send_return(session, share).await;
+                // A client that has not named its previous session loses that only with its server.
+                let may_strand_more = has_session_elsewhere && begun.elapsed() < OLD_SERVER_ENDS_WITHIN;
+                if is_noted && !may_strand_more {
+                    return;
                 }
-                Err(_) => {}
             }
-            tokio::time::sleep(RETRY).await;
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
+    /// False if the table has not answered.
+    async fn send_return(&self, session: SessionId, share: ShareId) -> bool {
+        matches!(self.table.call_failover(FailoverCommand::Return { session, share }).await, Ok(_) | Err(CallError::Rejected(_)))
+    }
+
+    /// Runs a client's `request` for a kept open. The table waits only a moment for a sign of that
+    /// client, so the service gives one while its own storage delays the request.
+    pub(crate) async fn vouch_during<T>(&self, session: SessionId, share: ShareId, request: impl Future<Output = T>) -> T {
+        let vouch = async {
+            loop {
+                tokio::time::sleep(LOOK_EVERY).await;
+                let Some(near) = self.near.as_ref().filter(|_| self.strands_opens()) else { continue };
+                if let Some((_, true)) = near.read(move |state| state.awaits_sign_from(session)).await {
+                    self.send_return(session, share).await;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            answer = request => answer,
+            never = vouch => never,
         }
     }
 
@@ -96,9 +121,13 @@ impl Service {
     #[boxed]
     pub async fn give_back(&self, session: SessionId, open: &Open) {
         open.closed.cancel();
-        if let Err(error) = self.table.call_failover(FailoverCommand::GiveBack { session, open: open.id }).await {
+        self.end_loan(session, open.id).await;
+    }
+
+    pub(crate) async fn end_loan(&self, session: SessionId, open: OpenId) {
+        if let Err(error) = self.table.call_failover(FailoverCommand::GiveBack { session, open }).await {
             // The end of the session gives the open back too.
-            tracing::debug!(open = %open.id, %error, "the cluster has not confirmed the return of a borrowed open");
+            tracing::debug!(%open, %error, "the cluster has not confirmed the return of a borrowed open");
         }
     }
 

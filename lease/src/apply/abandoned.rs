@@ -99,7 +99,13 @@ impl Step<'_> {
             let allows_deletion = open.share.0 & Share::DELETE != 0 && !open.delete_on_close;
             // The request may yet be refused, and a program may rely on its locks.
             let has_locks = record.locks().is_some_and(|locks| locks.len_of(LockOwner::Open(open.id)) > 0);
-            Some(open.client) == client && !has_locks && allows_deletion && self.state.may_be_abandoned(record, open)
+            // The table asks about a stranded open instead, because a program may still use it.
+            let is_stranded = record.stranded(open.id).is_some();
+            Some(open.client) == client
+                && !has_locks
+                && !is_stranded
+                && allows_deletion
+                && self.state.may_be_abandoned(record, open)
         };
         let opens = record.opens().iter().filter(gives_way).map(|open| open.id).collect();
         self.close_kept(file, opens);

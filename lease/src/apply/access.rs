@@ -82,6 +82,7 @@ impl Step<'_> {
             return Ok(Err(rejection));
         }
         let actor = Actor::without_open(*parent);
+        self.free_yielding_locks_for(file, operation);
         match self.take(file, Taker::without_open(parked), |state| state.demands_of_access(file, &actor, operation)) {
             Err(rejection) => Ok(Err(rejection)),
             Ok(Taken::Waits(behind)) => Err(behind),

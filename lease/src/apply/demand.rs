@@ -198,7 +198,6 @@ impl Step<'_> {
         taker: Taker,
         demands: impl Fn(&State) -> Result<Demands, Rejection>,
     ) -> Result<Taken, Rejection> {
-        self.free_yielding_locks(file);
         loop {
             let Demands { breaks, mut waits, mut behind, blockers } = demands(self.state)?;
             let to_ask = match self.judge_blockers(blockers)? {

@@ -22,7 +22,7 @@ impl Step<'_> {
             FailoverCommand::Return { session, share } => self.return_to_share(id, session, share),
             FailoverCommand::Borrow { session, open } => self.borrow_open(id, session, open),
             FailoverCommand::GiveBack { session, open } => self.give_open_back(id, session, open),
-            FailoverCommand::Lose { session, open } => self.lose_fileless_open(id, session, open),
+            FailoverCommand::Lose { session, open } => self.note_lost_open(id, session, open),
         }
     }
 
@@ -47,7 +47,7 @@ impl Step<'_> {
             // The request proves that the client is back, and that it knows the open.
             self.welcome_back(&file, open);
             let ticket = self.state.meta().tickets;
-            self.edit_stranded(&file, open, |stranded| stranded.answered_at = ticket);
+            self.edit_stranded(&file, open, |stranded| stranded.answered_up_to = ticket);
             self.set_stage(&file, open, StrandedStage::Protected);
             let mut edit = self.state.edit_file(&file);
             edit.set_session(open, Some(session), client);
@@ -68,13 +68,17 @@ impl Step<'_> {
         Ok(Outcome::Noted)
     }
 
-    fn lose_fileless_open(&mut self, id: RequestId, session: SessionId, open: OpenId) -> Answer {
-        let file = self.file_of(id, session, open)?;
+    fn note_lost_open(&mut self, id: RequestId, session: SessionId, open: OpenId) -> Answer {
+        let client = self.session_of(id, session)?.client;
+        let Ok(file) = self.file_of(id, session, open) else {
+            // The table has never had an orphan.
+            self.remember_lost(client, open);
+            return Ok(Outcome::Noted);
+        };
         let record = self.state.file(&file).ok_or(Rejection::NoSuchOpen)?;
         if !record.handle(open).is_some_and(Handle::is_of_linux) {
             return Err(Rejection::InvalidParameter);
         }
-        let client = self.session_of(id, session)?.client;
         self.remember_lost(client, open);
         self.close_open(&file, open, None);
         Ok(Outcome::Noted)

@@ -125,7 +125,7 @@ impl Step<'_> {
         }
         self.detach(file, id);
         if is_borrowed {
-            self.leave_stranded_open(file, id, loss);
+            self.mark_client_away(file, id, loss);
         } else if is_stranded {
             self.strand(file, id);
         }

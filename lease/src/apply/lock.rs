@@ -57,6 +57,7 @@ impl Step<'_> {
     pub(super) fn attempt_lock(&mut self, file: &FileKey, asked: &Lock, parked: bool) -> Option<Answer> {
         let by = Taker::through(self.state.file(file).and_then(|record| record.open(asked.open)), parked);
         let sensible = asked.locks.first().is_some_and(|lock| lock.range.is_valid());
+        self.free_yielding_locks(file);
         let taken = self.take(file, by, |state| {
             let record = state.file(file).ok_or(Rejection::NoSuchOpen)?;
             let through = record.open(asked.open).ok_or(Rejection::NoSuchOpen)?;

@@ -73,6 +73,7 @@ impl Step<'_> {
         if let Err(rejection) = allowed {
             return Some(Err(rejection));
         }
+        self.free_yielding_locks(file);
         let taken = self.take(file, Taker::without_open(parked), |state| {
             let mut demands = Demands::default();
             if let Some(record) = state.file(file) {

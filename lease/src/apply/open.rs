@@ -72,6 +72,7 @@ impl Step<'_> {
         if self.state.is_quarantined(|| Scope::of_open(open)) {
             return self.wait_in_line(open, (client, parked), Wait::default());
         }
+        self.welcome_opener(open.session, &open.file);
         if let Some(number) = self.state.intent_before_open(open, parked) {
             return self.wait_in_line(open, (client, parked), Wait::for_intent(number));
         }

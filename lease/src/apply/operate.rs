@@ -65,6 +65,7 @@ impl Step<'_> {
         if *operation == (Operation::Dispose { delete: true }) {
             self.close_own_kept_opens(file, by.client);
         }
+        self.free_yielding_locks_for(file, operation);
         match self.take(file, by, |state| state.demands_of(file, &state.actor(file, open)?, operation)) {
             Err(rejection) => Ok(Err(rejection)),
             Ok(Taken::Waits(behind)) => Err(behind),

@@ -49,7 +49,8 @@ fn check_open(
         None => !handle.is_persistent(),
     };
     if rule_level >= STRANDED_OPENS_SINCE && handle.is_of_linux() && (handle.stranded.is_some() || asked.persistent) {
-        // Linux sends what its mount and its inode have now, which may differ from what it was granted.
+        // Linux' reconnect has the persistent flag of its mount and the present lease key of its inode.
+        // The table compares neither.
         let is_kept = handle.stranded.is_some() || handle.outlives_caching() || file.handle_caching(open).is_some();
         return if named && is_kept && open.client == client { Ok(()) } else { none };
     }
@@ -146,7 +147,10 @@ impl Step<'_> {
         hold.breaking()?;
         let is_of_linux = record.handle(open).is_some_and(Handle::is_of_linux);
         let is_first = record.opens_under(hold.id).all(|other| other.session.is_none());
-        (self.state.strands_opens(server) && !hold.id.is_delegation() && (is_of_linux || is_first)).then_some(hold.id)
+        let may_have_missed = is_of_linux || is_first || record.stranded(open).is_some();
+        // Without a route, `tell_waiting` still starts the break's clock.
+        let can_be_told = !matches!(hold.id, HoldId::Lease(lease) if self.state.route(lease.client).is_none());
+        (self.state.strands_opens(server) && !hold.id.is_delegation() && may_have_missed && can_be_told).then_some(hold.id)
     }
 
     /// The answer for a session that has got an open back.
@@ -161,9 +165,9 @@ impl Step<'_> {
             && self.state.keeps_for_linux(handle.options)
             && record.locks().is_none()
         {
-            // Linux reconnects to write its cache back during a break. If the answer says that the
-            // break runs, Linux never sends the locks that it has cached. Without that flag it
-            // refuses the first break, and sends its locks at the repeated one.
+            // Linux reconnects to write its cache back during a break. If the answer has the flag
+            // BREAK_IN_PROGRESS, Linux never sends the locks that it has cached. Without the flag it
+            // goes on caching writes, and sends its locks when the table repeats the break.
             lease.breaking = false;
         }
         Outcome::Reconnected { open, lease, oplock, durable, before }

@@ -23,7 +23,7 @@ impl File {
             // Several processes can have the same shared lock through one open.
             return asked.exclusive && asked == held.lock;
         }
-        // An older open may repeat a request that Linux has checked before it knew the lock.
+        // A request through an open from before the failover may be a repeat, so it proves nothing.
         let is_new = self.handle(through.id).is_some_and(|handle| handle.is_of_linux() && handle.locks_in_doubt.is_none());
         // Linux has one list of locks for each lease.
         let has_same_lease = through.key().is_some() && self.open(holder).is_some_and(|open| open.hold() == through.hold());
@@ -60,7 +60,7 @@ impl Step<'_> {
         }
     }
 
-    /// Notes that Linux may not know an open's locks with a number up to `last`.
+    /// Notes that Linux may not know an open's locks with a number up to `last`. With 0 it knows all.
     pub(super) fn doubt_locks_of(&mut self, file: &FileKey, open: OpenId, last: u64) {
         if self.state.file(file).and_then(|record| record.handle(open)).is_some_and(Handle::is_of_linux) {
             self.state.edit_file(file).edit_handle(open, |handle| handle.locks_in_doubt = Some(last));

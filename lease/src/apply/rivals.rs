@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use super::Step;
 use super::breaks::hold_of;
-use crate::command::Access;
+use crate::command::{Access, Operation};
 use crate::effect::{Break, Effect};
 use crate::id::{ClientGuid, FileKey, Generation, OpenId};
 use crate::limits::RECONNECT_AWAITED;
 use crate::mutation::FailoverMutation;
 use crate::outcome::Rejection;
-use crate::state::{File, Handle, Hold, HoldId, LeaseId, OpenRecord, Standing, StrandedStage};
+use crate::state::{File, Handle, Hold, HoldId, LeaseId, OpenRecord, Standing, StrandedStage, Waiting};
 use crate::time::LogTime;
 
 /// The shortest time to a deadline. The next entry then acts on it.
@@ -26,7 +26,8 @@ const AT_ONCE: Duration = Duration::from_millis(1);
 pub(super) struct Blocker {
     pub(super) file: FileKey,
     pub(super) open: OpenId,
-    /// The answer to the request if the open stays. None if the request goes on all the same.
+    /// The answer to the request if the open stays. None if the open does not block the request,
+    /// and the table only checks whether it is forgotten.
     pub(super) refusal: Option<Rejection>,
 }
 
@@ -44,7 +45,7 @@ pub(super) enum Blockers {
 impl File {
     /// True if a break or a deletion waits for this open. A break that another open can answer does
     /// not count.
-    pub(super) fn is_needed_back(&self, open: &OpenRecord) -> bool {
+    pub(super) fn holds_up_break_or_deletion(&self, open: &OpenRecord) -> bool {
         let is_breaking = |id: HoldId| self.hold(id).and_then(Hold::breaking).is_some();
         let holds_up_break = open.hold().is_some_and(|id| is_breaking(id) && self.are_all_stranded_under(id, |_| true));
         holds_up_break || self.deleting().is_some()
@@ -73,7 +74,7 @@ impl Step<'_> {
             let Some(record) = self.state.file(&blocker.file) else { continue };
             let Some(stranded) = record.stranded(blocker.open) else { continue };
             // An older answer proves nothing, because the client may have closed the file since.
-            let has_answered = self.retried_ticket.is_some_and(|ticket| ticket <= stranded.answered_at);
+            let has_answered = self.retried_ticket.is_some_and(|ticket| ticket <= stranded.answered_up_to);
             if stranded.stage.gives_way() {
                 yielding.push(blocker);
             } else if record.can_ask_about(blocker.open) && !has_answered {
@@ -91,7 +92,14 @@ impl Step<'_> {
         Ok(if yielding.is_empty() { Blockers::Clear } else { Blockers::Closed })
     }
 
-    /// Takes the locks of the opens that give way, because another request uses their file.
+    /// Takes the locks of the opens that give way, if the table checks this operation against locks.
+    pub(super) fn free_yielding_locks_for(&mut self, file: &FileKey, operation: &Operation) {
+        if matches!(operation, Operation::Read { range: Some(_) } | Operation::Write { range: Some(_) }) {
+            self.free_yielding_locks(file);
+        }
+    }
+
+    /// Takes the locks of the opens that give way, because they could be in another request's way.
     pub(super) fn free_yielding_locks(&mut self, file: &FileKey) {
         let Some(record) = self.state.file(file).filter(|record| record.locks().is_some()) else { return };
         let gives_way = |open: &OpenId| record.stranded(*open).is_some_and(|stranded| stranded.stage.gives_way());
@@ -115,7 +123,11 @@ impl Step<'_> {
     }
 
     pub(super) fn ask_if_needed(&mut self, file: &FileKey, open: OpenId) {
-        if self.state.file(file).is_some_and(|record| record.open(open).is_some_and(|known| record.is_needed_back(known))) {
+        if self
+            .state
+            .file(file)
+            .is_some_and(|record| record.open(open).is_some_and(|known| record.holds_up_break_or_deletion(known)))
+        {
             self.ask_about(file, open);
         }
     }
@@ -210,7 +222,7 @@ impl Step<'_> {
         let opens = self.state.file(file).map(|record| record.stranded_under(hold)).unwrap_or_default();
         let ticket = self.state.meta().tickets;
         for open in &opens {
-            self.edit_stranded(file, *open, |stranded| stranded.answered_at = ticket);
+            self.edit_stranded(file, *open, |stranded| stranded.answered_up_to = ticket);
             self.protect(file, *open);
         }
         !opens.is_empty()
@@ -223,14 +235,15 @@ impl Step<'_> {
         let Some(stranded) = record.stranded(open) else { return };
         let is_of_linux = record.handle(open).is_some_and(Handle::is_of_linux);
         let hold = record.open(open).and_then(OpenRecord::hold);
-        let is_waited_for = !record.parked().is_empty();
-        let is_needed = record.open(open).is_some_and(|known| record.is_needed_back(known));
+        let has_waiting_locks =
+            record.parked().iter().any(|parked| matches!(parked.waiting, Waiting::Lock(_) | Waiting::NfsLock(_)));
+        let is_needed = record.open(open).is_some_and(|known| record.holds_up_break_or_deletion(known));
         if record.deleting().is_some() || is_needed && !is_of_linux {
             return self.close_stranded(file, open);
         }
         let stage = if stranded.stage == StrandedStage::Lost { StrandedStage::Lost } else { StrandedStage::Yielding };
         self.set_stage(file, open, stage);
-        if is_waited_for {
+        if has_waiting_locks {
             self.free_yielding_locks(file);
         }
         let all_give_way = |id: &HoldId| {

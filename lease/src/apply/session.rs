@@ -94,7 +94,7 @@ impl Step<'_> {
     /// their client; then
     /// clients that lost the connection on which they are told things are told on the next.
     pub(super) fn end_sessions(&mut self, sessions: &[SessionId], loss: Loss) {
-        self.leave_stranded_opens(sessions, loss);
+        self.mark_clients_away(sessions, loss);
         for session in sessions {
             if self.state.rule_level() >= STRANDED_OPENS_SINCE {
                 self.doubt_locks(*session);

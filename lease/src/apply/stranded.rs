@@ -14,7 +14,8 @@ use crate::levels::STRANDED_OPENS_SINCE;
 use crate::limits::{ABSENT_LINUX_AWAITED, LOST_OPENS_KEPT, RECONNECT_AWAITED};
 use crate::mutation::FailoverMutation;
 use crate::state::{
-    Client, File, Handle, HoldId, Keyed, LostOpens, News, OpenRecord, Scope, Server, State, Stranded, StrandedStage, Survival,
+    Client, File, Handle, HoldId, Keyed, LostOpens, News, OpenRecord, Scope, Server, Session, State, Stranded, StrandedStage,
+    Survival,
 };
 use crate::time::LogTime;
 use crate::vocabulary::Features;
@@ -25,7 +26,8 @@ const RECONNECTS_NOTED_EVERY: Duration = Duration::from_millis(250);
 const SERVER_CHECKED_EVERY: Duration = Duration::from_millis(250);
 
 impl State {
-    /// True if a client's silence up to this `deadline` is its own, and not that of a dead server.
+    /// True if the client's server was alive at this `deadline`, so that the silence is the client's
+    /// own. A request of that client that waits for the file proves the same, without a renewal.
     fn has_reached_client(&self, file: &File, client: ClientGuid, deadline: LogTime) -> bool {
         let server = self.route(client).and_then(|route| self.server(route.server));
         let has_just_renewed =
@@ -46,6 +48,10 @@ impl State {
     /// How long a stranded open stays in a stage.
     pub(super) fn time_in_stage(&self, file: &File, open: &OpenRecord, handle: &Handle, stranded: Stranded) -> Duration {
         match stranded.stage {
+            // The file has to go soon after its program has closed it, which Linux does not report.
+            StrandedStage::Protected if stranded.is_back && handle.is_reconnected_lazily() && file.deleting().is_some() => {
+                RECONNECT_AWAITED
+            }
             StrandedStage::Protected if handle.is_persistent() => handle.timeout,
             // An absent client delays other clients no longer than one that ignores a break.
             StrandedStage::Protected => handle.timeout.min(self.time_for_break(file, open)),
@@ -73,7 +79,7 @@ impl File {
 impl Step<'_> {
     /// Strands an open that has just lost its session.
     pub(super) fn strand(&mut self, file: &FileKey, open: OpenId) {
-        let stranded = Stranded { stage: StrandedStage::Protected, is_back: false, answered_at: 0 };
+        let stranded = Stranded { stage: StrandedStage::Protected, is_back: false, answered_up_to: 0 };
         self.state.edit_file(file).edit_handle(open, |handle| handle.stranded = Some(stranded));
         self.set_stage(file, open, StrandedStage::Protected);
     }
@@ -111,12 +117,17 @@ impl Step<'_> {
 
     /// Handles the opens that an earlier failover has stranded, because their client loses these
     /// sessions too.
-    pub(super) fn leave_stranded_opens(&mut self, sessions: &[SessionId], loss: Loss) {
+    pub(super) fn mark_clients_away(&mut self, sessions: &[SessionId], loss: Loss) {
         if self.state.rule_level() < STRANDED_OPENS_SINCE {
             return;
         }
         let mut users: BTreeMap<ClientGuid, BTreeSet<Option<Arc<str>>>> = BTreeMap::new();
-        for session in sessions.iter().filter_map(|id| self.state.session(*id)) {
+        // With Linux' mount option `multiuser`, one account can have several sessions on a connection.
+        let has_sibling = |session: &&Session| {
+            let mut others = self.state.index().sessions_of(session.route.server, Some(session.route.connection));
+            loss == Loss::Logoff && others.any(|other| !sessions.contains(&other) && self.state.user(other) == session.user)
+        };
+        for session in sessions.iter().filter_map(|id| self.state.session(*id)).filter(|session| !has_sibling(session)) {
             users.entry(session.client).or_default().insert(session.user.clone());
         }
         for (client, users) in users {
@@ -129,14 +140,14 @@ impl Step<'_> {
             for (file, open) in left.collect::<Vec<_>>() {
                 // The session may have borrowed the open for a lock whose answer the client has missed.
                 self.doubt_locks_of(&file, open, self.state.meta().tickets);
-                self.leave_stranded_open(&file, open, loss);
+                self.mark_client_away(&file, open, loss);
             }
         }
     }
 
     /// The client of a stranded open is away again. If that is the client's own doing, MS-SMB2
     /// would have closed the open, so it stays in no other client's way.
-    pub(super) fn leave_stranded_open(&mut self, file: &FileKey, open: OpenId, loss: Loss) {
+    pub(super) fn mark_client_away(&mut self, file: &FileKey, open: OpenId, loss: Loss) {
         let Some(before) = self.state.file(file).and_then(|record| record.stranded(open)) else { return };
         self.edit_stranded(file, open, |stranded| stranded.is_back = false);
         if before.stage.gives_way() {
@@ -154,6 +165,19 @@ impl Step<'_> {
         self.ask_if_needed(file, open);
     }
 
+    /// A client that opens a file is back, even if its server has not said so yet.
+    pub(super) fn welcome_opener(&mut self, session: SessionId, file: &FileKey) {
+        let Some(record) = self.state.file(file) else { return };
+        let is_away = |open: &&OpenRecord| record.stranded(open.id).is_some_and(|stranded| !stranded.is_back);
+        let away = record.stranded_opens().filter_map(|open| record.open(open)).filter(is_away);
+        let own: Vec<_> =
+            away.filter(|open| self.state.is_owner(session, record, open)).map(|open| (open.client, open.id)).collect();
+        for (client, open) in own {
+            self.note_reconnect(client);
+            self.welcome_back(file, open);
+        }
+    }
+
     /// The client of a stranded open can act on breaks again. It is told what it has missed.
     pub(super) fn welcome_back(&mut self, file: &FileKey, open: OpenId) {
         let Some(record) = self.state.file(file) else { return };
@@ -161,7 +185,8 @@ impl Step<'_> {
             return;
         }
         let hold = record.open(open).and_then(OpenRecord::hold);
-        let unreached = hold.filter(|hold| record.are_all_stranded_under(*hold, |stranded| !stranded.is_back));
+        let is_back = |other: &OpenRecord| record.stranded(other.id).is_some_and(|stranded| stranded.is_back);
+        let unreached = hold.filter(|hold| !record.opens_under(*hold).any(is_back));
         let is_of_linux = record.handle(open).is_some_and(Handle::is_of_linux);
         self.edit_stranded(file, open, |stranded| stranded.is_back = true);
         self.protect(file, open);
@@ -208,7 +233,7 @@ impl Step<'_> {
         let handle = record.handle(open).expect("an open with a deadline has a handle");
         let stranded = handle.stranded.expect("the caller has seen that the open is stranded");
         let is_idle = stranded.is_back && handle.is_reconnected_lazily() && !FailoverMutation::IdleOpenExpires.is_on();
-        let is_needed = record.is_needed_back(known);
+        let is_needed = record.holds_up_break_or_deletion(known);
         let time = self.state.time_in_stage(record, known, handle, stranded);
         let after_last_reconnect = self.state.reconnected_at(known.client).after(time);
         let is_reconnecting = stranded.is_back && after_last_reconnect > self.state.now();

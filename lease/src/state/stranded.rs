@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::{File, Handle, HoldId, Keyed, Locks, OpenRecord, State};
+use super::{Client, File, Handle, HoldId, Keyed, Locks, OpenRecord, State};
 use crate::id::{ClientGuid, CreateGuid, FileKey, OpenId, ServerId, SessionId, ShareId};
 use crate::range::LockOwner;
 
@@ -15,7 +15,7 @@ pub(crate) struct Stranded {
     pub(crate) is_back: bool,
     /// The table's last ticket when the client last answered a break of the open's lease. That
     /// answer counts for the parked requests up to this ticket.
-    pub(crate) answered_at: u64,
+    pub(crate) answered_up_to: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -143,6 +143,22 @@ impl State {
     #[doc(hidden)]
     pub fn needs_return(&self, session: SessionId, share: ShareId) -> bool {
         self.awaiting_return(session, share).next().is_some()
+    }
+
+    /// True if the session's client has a session on another server. That may be a dead one, whose
+    /// opens the table has yet to strand.
+    #[doc(hidden)]
+    pub fn has_session_elsewhere(&self, session: SessionId) -> bool {
+        let Some(session) = self.session(session) else { return false };
+        let mut connections = self.client(session.client).into_iter().flat_map(Client::connections);
+        connections.any(|connection| connection.route.server != session.route.server)
+    }
+
+    /// True while the table waits for a sign of the session's client.
+    #[doc(hidden)]
+    pub fn awaits_sign_from(&self, session: SessionId) -> bool {
+        let mut opens = self.session(session).into_iter().flat_map(|known| self.adrift_of(known.client));
+        opens.any(|(file, open)| file.stranded(open.id).is_some_and(|stranded| stranded.stage == StrandedStage::Asked))
     }
 
     /// None unless this is a stranded or lost open of the session's Linux client.

@@ -201,3 +201,40 @@ fn a_client_that_disconnects_by_itself_keeps_no_lock_without_write_caching() {
     linux.world.ask(1, Command::Disconnect { connection: ConnectionId::new(linux.connection) });
     assert!(linux.world.state.file(&file(1)).is_none());
 }
+
+#[test]
+fn a_client_that_opens_its_file_again_hears_the_break_that_it_has_missed() {
+    let mut linux = Linux::new(Caching::RWH);
+    linux.leave();
+    let session = linux.world.session(1, 2, 99);
+    linux.world.parks(1, Command::Open(open(session)));
+    linux.log_on("ann");
+    let effects = linux.world.ask(2, Command::Open(leased(linux.session, 1, Caching::RWH)));
+    assert!(matches!(&effects[0], Effect::Break(sent) if sent.into == Caching::RH), "{effects:?}");
+}
+
+#[test]
+fn an_absent_client_loses_its_lock_only_to_a_request_that_meets_locks() {
+    for rival_locks in [false, true] {
+        let mut linux = Linux::new(Caching::None);
+        linux.world.outcome(1, lock(linux.session, linux.open)).unwrap();
+        linux.leave();
+        linux.wait(Duration::from_secs(180), Duration::from_secs(10));
+        let session = linux.world.session(1, 2, 99);
+        let rival = linux.world.open_id(1, open(session));
+        if rival_locks {
+            assert_eq!(linux.world.outcome(1, lock(session, rival)), Ok(Outcome::Locked));
+        }
+        linux.log_on("ann");
+        assert_eq!(linux.unlock(), if rival_locks { Err(Rejection::FileForcedClosed) } else { Ok(Outcome::Unlocked) });
+    }
+}
+
+#[test]
+fn a_client_that_deletes_a_file_keeps_the_open_that_it_still_knows() {
+    let mut linux = Linux::new(Caching::None);
+    linux.fail_over();
+    linux.world.parks(2, Command::Open(Open { delete_on_close: true, ..open(linux.session) }));
+    linux.world.acknowledge(2, 1, 1, Caching::None);
+    assert!(linux.reconnect().is_ok());
+}

@@ -26,7 +26,9 @@ fn only_a_regular_file_is_opened() {
     let (file, by_handle) = (client.find("f"), Open { claim: xdr().u32(4), ..open("", READ) });
     assert_eq!(client.open_at(&file, &by_handle).file, file);
     let reclaim = Open { claim: xdr().u32(1).u32(0), ..open("", READ) };
-    assert_eq!(client.on(&file, reclaim.pack()).status, Status::NoGrace);
+    // A Mac reclaims after its RECLAIM_COMPLETE, and gets only what the node has kept for it.
+    client.on(&file, reclaim.pack()).ok();
+    assert_eq!(stage.client("b").on(&file, reclaim.pack()).status, Status::NoGrace);
 }
 
 #[test]

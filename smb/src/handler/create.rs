@@ -88,7 +88,7 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         Some(open) => Some(context.session()?.borrowed_opens.loan_of(open).lock_owned().await),
         None => None,
     };
-    context.borrowed = loan.as_ref().and_then(|loan| loan.open.clone());
+    context.borrowed.extend(loan.as_ref().and_then(|loan| loan.open.clone()));
     let created = match again {
         Some(again) => reconnect::answer(context, share, &request, again).await?,
         None => open::open(context, share, &request).await?,

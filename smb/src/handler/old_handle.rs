@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use lease::{OldHandle, OpenId, Seal};
 
 use super::{Answer, answer_command, write};
@@ -17,7 +18,18 @@ use crate::wire::{Command, NtStatus};
 /// How often a request checks whether its client has reclaimed an orphan.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-pub(super) async fn answer(context: &mut Context, id: OpenId, seal: Option<Seal>, message: &[u8], out: &mut Vec<u8>) -> Answer {
+/// The future is boxed, because it calls the handlers again, and they may miss a second open.
+pub(super) fn answer<'a>(
+    context: &'a mut Context,
+    id: OpenId,
+    seal: Option<Seal>,
+    message: &'a [u8],
+    out: &'a mut Vec<u8>,
+) -> BoxFuture<'a, Answer> {
+    Box::pin(answer_with_loan(context, id, seal, message, out))
+}
+
+async fn answer_with_loan(context: &mut Context, id: OpenId, seal: Option<Seal>, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let session = Arc::clone(context.session()?);
     let shared_loan = session.borrowed_opens.loan_of(id);
     let mut loan = shared_loan.lock().await;
@@ -31,9 +43,9 @@ pub(super) async fn answer(context: &mut Context, id: OpenId, seal: Option<Seal>
     };
     loan.users += 1;
     drop(loan);
-    context.borrowed = Some(open);
-    let answered = answer_command(context, message, out).await;
-    context.borrowed = None;
+    context.borrowed.push(open);
+    let answered = super::answer(context, message, out).await;
+    context.borrowed.pop();
     let mut loan = shared_loan.lock().await;
     loan.users -= 1;
     if loan.users == 0
@@ -81,5 +93,11 @@ async fn answer_without_loan(context: &mut Context, id: OpenId, seal: Option<Sea
             context.cancel.run_until_cancelled(tokio::time::sleep(LOOK_EVERY)).await.ok_or(NtStatus::CANCELLED)?;
         }
     }
-    answer_command(context, message, out).await
+    if session.open(id).is_some() {
+        return super::answer(context, message, out).await;
+    }
+    // Each handler has its own status for a missing open.
+    let answered = answer_command(context, message, out).await;
+    context.missing_open = None;
+    answered
 }

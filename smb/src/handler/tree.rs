@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use files::budget::Kept;
-use files::{Audited, Connecting, Fault, Homes, NotConnected, PIPES, Service, Share, Slot};
-use lease::SessionId;
+use files::{Audited, Connecting, Fault, Homes, NotConnected, PIPES, Service, Slot};
+use lease::{SessionId, ShareId};
 
 use super::{Answer, malformed};
 use crate::dcerpc::Pipes;
@@ -21,8 +21,8 @@ use crate::wire::{NtStatus, Target as Addressed};
 
 /// What one may do with pipes: nothing that changes them.
 const PIPES_ALLOW: u32 = 0x0012_00A9;
-/// The table repeats breaks when it learns of a client's return. The client has to have the response
-/// to its tree connect before those, and needs no entry at all if it has reconnected its opens by then.
+/// The table repeats breaks when it learns of a client's return. This delay lets the response to the
+/// tree connect arrive first. It also saves the log entry if the client has reconnected everything by then.
 const RETURN_NOTED_AFTER: Duration = Duration::from_millis(100);
 
 pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
@@ -62,15 +62,15 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
     if let Ok(share) = tree.share()
         && context.life.service.strands_opens()
     {
-        tokio::spawn(note_return(Arc::clone(&context.life.service), session.id, Arc::clone(share)));
+        tokio::spawn(note_return(Arc::clone(&context.life.service), session.id, share.config().share));
     }
     body.encode(out);
     Ok(NtStatus::SUCCESS)
 }
 
-async fn note_return(service: Arc<Service>, session: SessionId, share: Arc<Share>) {
+async fn note_return(service: Arc<Service>, session: SessionId, share: ShareId) {
     tokio::time::sleep(RETURN_NOTED_AFTER).await;
-    service.note_return(session, &share).await;
+    service.note_return(session, share).await;
 }
 
 /// The share of home folders, if the client has named a user. With it comes that name, if it is another user's.

@@ -5,17 +5,17 @@ use crate::snapshot::wire;
 use crate::state::{LostOpens, Stranded, StrandedStage};
 use crate::time::LogTime;
 
-pub(super) fn stranded(Stranded { stage, is_back, answered_at }: Stranded) -> wire::Stranded {
+pub(super) fn stranded(Stranded { stage, is_back, answered_up_to }: Stranded) -> wire::Stranded {
     let stage = match stage {
         StrandedStage::Protected => 0,
         StrandedStage::Asked => 1,
         StrandedStage::Yielding => 2,
         StrandedStage::Lost => 3,
     };
-    wire::Stranded { stage, is_back, answered_at }
+    wire::Stranded { stage, is_back, answered_up_to }
 }
 
-pub(super) fn stranded_from(wire::Stranded { stage, is_back, answered_at }: wire::Stranded) -> Option<Stranded> {
+pub(super) fn stranded_from(wire::Stranded { stage, is_back, answered_up_to }: wire::Stranded) -> Option<Stranded> {
     let stage = match stage {
         0 => StrandedStage::Protected,
         1 => StrandedStage::Asked,
@@ -23,7 +23,7 @@ pub(super) fn stranded_from(wire::Stranded { stage, is_back, answered_at }: wire
         3 => StrandedStage::Lost,
         _ => return None,
     };
-    Some(Stranded { stage, is_back, answered_at })
+    Some(Stranded { stage, is_back, answered_up_to })
 }
 
 pub(super) fn lost_opens(LostOpens { ranges, until }: &LostOpens) -> wire::LostOpens {

@@ -10,7 +10,7 @@ pub(in crate::snapshot) struct Stranded {
     #[prost(bool, tag = "2")]
     pub(in crate::snapshot) is_back: bool,
     #[prost(uint64, tag = "3")]
-    pub(in crate::snapshot) answered_at: u64,
+    pub(in crate::snapshot) answered_up_to: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]

@@ -34,8 +34,7 @@ pub(super) async fn copy(context: &mut Context, target: &Open, request: &IoctlRe
         return Err(NtStatus::INVALID_PARAMETER);
     }
     let CopyRequest { source, chunks } = CopyRequest::decode(request.input).map_err(malformed)?;
-    let source =
-        context.identity().open_id(source.file_id).filter(|_| source.rest == 0).and_then(|id| context.session().ok()?.open(id));
+    let source = context.identity().open_id(source.file_id).filter(|_| source.rest == 0).and_then(|id| context.find_open(id, None));
     let source = source.ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)?;
     target.check_copy_from(&source).map_err(status)?;
     if request.code == codes::SRV_COPYCHUNK {
