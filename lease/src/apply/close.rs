@@ -1,5 +1,7 @@
 //! CLOSE (MS-SMB2 3.3.5.10), and every other way for opens to end.
 
+use std::sync::Arc;
+
 use super::Step;
 use crate::id::{FileKey, OpenId, RequestId, ServerId, SessionId};
 use crate::outcome::Outcome;
@@ -43,7 +45,7 @@ impl Step<'_> {
         let Some(closed) = self.state.file(file).and_then(|record| record.open(open)).copied() else { return false };
         if let Some(record) = self.state.file(file).filter(|record| record.stranded(open).is_some()) {
             if record.handle(open).is_some_and(Handle::is_of_linux) {
-                self.remember_lost(closed.client, open);
+                self.remember_lost(closed.client, open, Some(Arc::clone(record.name())));
             }
             self.wake.insert(file.clone());
         }

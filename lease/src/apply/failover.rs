@@ -1,5 +1,7 @@
 //! Carries out a [`FailoverCommand`].
 
+use std::sync::Arc;
+
 use super::Step;
 use super::handle::Loss;
 use crate::failover::FailoverCommand;
@@ -72,14 +74,14 @@ impl Step<'_> {
         let client = self.session_of(id, session)?.client;
         let Ok(file) = self.file_of(id, session, open) else {
             // The table has never had an orphan.
-            self.remember_lost(client, open);
+            self.remember_lost(client, open, None);
             return Ok(Outcome::Noted);
         };
         let record = self.state.file(&file).ok_or(Rejection::NoSuchOpen)?;
         if !record.handle(open).is_some_and(Handle::is_of_linux) {
             return Err(Rejection::InvalidParameter);
         }
-        self.remember_lost(client, open);
+        self.remember_lost(client, open, Some(Arc::clone(record.name())));
         self.close_open(&file, open, None);
         Ok(Outcome::Noted)
     }

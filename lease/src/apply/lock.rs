@@ -148,13 +148,11 @@ impl Step<'_> {
         if self.is_replay(&file, asked.open, asked.sequence) {
             return Ok(Outcome::Unlocked);
         }
-        let owner = LockOwner::Open(asked.open);
         for range in &asked.ranges {
             if !range.is_valid() {
                 return Err(Rejection::InvalidLockRange);
             }
-            let locks = self.state.file(&file).and_then(File::locks);
-            let number = match locks.and_then(|locks| locks.exactly(owner, *range)) {
+            let number = match self.state.file(&file).and_then(|record| record.lock_to_unlock(asked.open, *range)) {
                 Some(number) => number,
                 None if self.state.file(&file).is_some_and(|record| record.may_repeat_unlock(asked.open)) => continue,
                 None => return Err(Rejection::RangeNotLocked),

@@ -94,7 +94,13 @@ impl Step<'_> {
                 LockOwner::Open(open) => self.state.file(file).is_some_and(|record| self.state.follows_posix(record, open)),
                 LockOwner::Nfs(_) => true,
             };
-            is_of_posix && self.state.acts_as_posix(actor)
+            let may_be_own = match (owner, actor.open) {
+                (LockOwner::Open(holder), Some(open)) => {
+                    self.state.file(file).is_some_and(|record| record.may_stand_for(open, holder))
+                }
+                _ => false,
+            };
+            may_be_own || is_of_posix && self.state.acts_as_posix(actor)
         };
         let forbidden = |locks: &Locks, range| locks.forbid(actor.open.map(LockOwner::Open), is_advisory, range, writes);
         if range.is_some_and(|range| locks.is_some_and(|locks| forbidden(locks, range))) {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::Step;
 use crate::id::{FileKey, OpenId, SessionId};
-use crate::range::{Lock, LockOwner, RangeLock};
+use crate::range::{ByteRange, Lock, LockOwner, RangeLock};
 use crate::state::{File, Handle, Keyed, LockRecord, OpenRecord, State, Waiting};
 
 impl File {
@@ -28,6 +28,21 @@ impl File {
         // Linux has one list of locks for each lease.
         let has_same_lease = through.key().is_some() && self.open(holder).is_some_and(|open| open.hold() == through.hold());
         is_new && has_same_lease && (asked.exclusive || held.lock.exclusive)
+    }
+
+    /// True if Linux may take the locks of a stranded open for those of a `newer` one. If a failover
+    /// interrupts a reconnect, Linux repeats it as a new open, and does not send its locks again.
+    pub(super) fn may_stand_for(&self, newer: OpenId, stranded: OpenId) -> bool {
+        let Some((new, old)) = self.open(newer).zip(self.open(stranded)) else { return false };
+        let is_of_linux = self.stranded(stranded).is_some() && self.handle(stranded).is_some_and(Handle::is_of_linux);
+        is_of_linux && stranded < newer && new.key().is_some() && new.hold() == old.hold()
+    }
+
+    /// The number of the lock that an unlock through this open means.
+    pub(super) fn lock_to_unlock(&self, open: OpenId, range: ByteRange) -> Option<u64> {
+        let locks = self.locks()?;
+        let replaced = self.stranded_opens().filter(|stranded| self.may_stand_for(open, *stranded));
+        std::iter::once(open).chain(replaced).find_map(|holder| locks.exactly(LockOwner::Open(holder), range))
     }
 
     /// True if an unlock through this open may repeat one whose answer was lost.

@@ -232,7 +232,9 @@ impl Step<'_> {
         let known = record.open(open).expect("the deadline is that of an open");
         let handle = record.handle(open).expect("an open with a deadline has a handle");
         let stranded = handle.stranded.expect("the caller has seen that the open is stranded");
-        let is_idle = stranded.is_back && handle.is_reconnected_lazily() && !FailoverMutation::IdleOpenExpires.is_on();
+        // Linux always sends the unlock, even if it never reconnects the open.
+        let is_awaited = handle.is_reconnected_lazily() || handle.is_of_linux() && record.has_locks_of(open);
+        let is_idle = stranded.is_back && is_awaited && !FailoverMutation::IdleOpenExpires.is_on();
         let is_needed = record.holds_up_break_or_deletion(known);
         let time = self.state.time_in_stage(record, known, handle, stranded);
         let after_last_reconnect = self.state.reconnected_at(known.client).after(time);
@@ -282,14 +284,14 @@ impl Step<'_> {
         }
     }
 
-    pub(super) fn remember_lost(&mut self, client: ClientGuid, open: OpenId) {
+    pub(super) fn remember_lost(&mut self, client: ClientGuid, open: OpenId, path: Option<Arc<str>>) {
         if FailoverMutation::ForgetsLostOpens.is_on() {
             return;
         }
         let until = self.state.now().after(LOST_OPENS_KEPT);
         self.state.edit_client(client, |known| {
-            let lost = known.lost_opens.get_or_insert_with(|| Box::new(LostOpens { ranges: Vec::new(), until }));
-            lost.add(open);
+            let lost = known.lost_opens.get_or_insert_with(|| Box::new(LostOpens::new(until)));
+            lost.add(open, path);
             lost.until = until;
         });
     }

@@ -19,7 +19,7 @@ pub(super) use locks::{Lock, NfsOwner, Range, Replays};
 pub(super) use parked::{
     App, DurableRequest, LeaseRequest, Parked, ParkedAccess, ParkedLock, ParkedNfsLock, ParkedOpen, ParkedOperation,
 };
-pub(super) use stranded::{LostOpens, Stranded};
+pub(super) use stranded::{LostOpens, LostPath, Stranded};
 
 /// The version of every record of this program.
 pub(super) const VERSION: u32 = 1;

@@ -165,7 +165,8 @@ impl State {
     #[doc(hidden)]
     pub fn old_handle(&self, session: SessionId, open: OpenId) -> Option<OldHandle> {
         let Some((file, record)) = self.adrift_open(open).or_else(|| self.borrowed_open(session, open)) else {
-            return self.has_lost(self.session(session)?.client, open).then_some(OldHandle::Lost(None));
+            let client = self.session(session)?.client;
+            return self.has_lost(client, open).then(|| OldHandle::Lost(self.path_of_lost(client, open)));
         };
         let handle = file.handle(open)?;
         if !handle.is_of_linux() || !self.is_owner(session, file, record) {

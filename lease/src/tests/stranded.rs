@@ -7,7 +7,8 @@ use super::world::{World, client, file, leased, open};
 use crate::limits::{LOST_OPENS_KEPT, RECONNECT_AWAITED};
 use crate::{
     Action, ByteRange, Caching, Command, ConnectionId, DurableRequest, Effect, FailoverCommand, Lock, OPTION_MAY_BE_ABANDONED,
-    OldHandle, Open, OpenId, Outcome, RangeLock, Reconnect, Rejection, STRANDED_OPENS_SINCE, SessionId, Share, ShareId, Unlock,
+    OldHandle, Open, OpenId, Operation, Outcome, RangeLock, Reconnect, Rejection, STRANDED_OPENS_SINCE, SessionId, Share, ShareId,
+    Unlock,
 };
 
 const RANGE: ByteRange = ByteRange::new(0, 8);
@@ -187,7 +188,7 @@ fn an_open_whose_file_is_gone_stays_lost_until_its_client_has_been_away_for_a_da
     linux.send(FailoverCommand::Lose { session: linux.session, open: linux.open }).unwrap();
     assert!(linux.world.state.file(&file(1)).is_none());
     linux.wait(LOST_OPENS_KEPT * 2, Duration::from_secs(500));
-    assert_eq!(linux.world.state.old_handle(linux.session, linux.open), Some(OldHandle::Lost(None)));
+    assert_eq!(linux.world.state.old_handle(linux.session, linux.open), Some(OldHandle::Lost(Some("report.doc".into()))));
     assert_eq!(linux.reconnect(), Err(Rejection::FileForcedClosed));
     linux.leave();
     linux.wait(LOST_OPENS_KEPT, Duration::from_secs(500));
@@ -237,4 +238,21 @@ fn a_client_that_deletes_a_file_keeps_the_open_that_it_still_knows() {
     linux.world.parks(2, Command::Open(Open { delete_on_close: true, ..open(linux.session) }));
     linux.world.acknowledge(2, 1, 1, Caching::None);
     assert!(linux.reconnect().is_ok());
+}
+
+#[test]
+fn a_lock_follows_a_reconnect_that_linux_has_repeated_as_a_new_open() {
+    let mut linux = Linux::new(Caching::None);
+    linux.world.outcome(1, lock(linux.session, linux.open)).unwrap();
+    linux.fail_over();
+    let session = linux.session;
+    let new = linux.world.open_id(2, leased(session, 1, Caching::None));
+    let other_session = linux.world.session(1, 2, 99);
+    let rival = linux.world.open_id(1, open(other_session));
+    assert_eq!(linux.world.outcome(1, lock(other_session, rival)), Err(Rejection::LockNotGranted));
+    let write = Command::Operate { session, open: new, operation: Operation::Write { range: Some(RANGE) } };
+    assert_eq!(linux.world.outcome(2, write), Ok(Outcome::Clear));
+    let unlock = Command::Unlock(Unlock { session, open: new, ranges: vec![RANGE], sequence: None });
+    assert_eq!(linux.world.outcome(2, unlock), Ok(Outcome::Unlocked));
+    assert_eq!(linux.world.outcome(1, lock(other_session, rival)), Ok(Outcome::Locked));
 }

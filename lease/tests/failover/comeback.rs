@@ -174,7 +174,8 @@ impl World {
 
     /// True if the table has closed the open, so that only the client's next request can learn of that.
     pub(crate) fn is_closed_behind_back(&self, client: usize, handle: &Handle) -> bool {
-        let is_gone = self.state.old_handle(self.clients[client].session(), handle.id) == Some(OldHandle::Lost(None));
+        let is_lost = matches!(self.state.old_handle(self.clients[client].session(), handle.id), Some(OldHandle::Lost(_)));
+        let is_gone = is_lost && !self.state.opens().any(|open| open.id == handle.id);
         handle.may_be_lost && (is_gone || handle.orphaned_at.is_some())
     }
 

@@ -26,13 +26,15 @@ pub(super) fn stranded_from(wire::Stranded { stage, is_back, answered_up_to }: w
     Some(Stranded { stage, is_back, answered_up_to })
 }
 
-pub(super) fn lost_opens(LostOpens { ranges, until }: &LostOpens) -> wire::LostOpens {
+pub(super) fn lost_opens(LostOpens { ranges, paths, until }: &LostOpens) -> wire::LostOpens {
     let bounds = ranges.iter().flat_map(|(first, last)| [first.get(), last.get()]).collect();
-    wire::LostOpens { bounds, until: until.as_millis() }
+    let paths = paths.iter().map(|(open, path)| wire::LostPath { open: open.get(), path: path.to_string() }).collect();
+    wire::LostOpens { bounds, paths, until: until.as_millis() }
 }
 
-pub(in crate::snapshot) fn lost_opens_from(wire::LostOpens { bounds, until }: wire::LostOpens) -> Option<LostOpens> {
+pub(in crate::snapshot) fn lost_opens_from(wire::LostOpens { bounds, paths, until }: wire::LostOpens) -> Option<LostOpens> {
     let (pairs, []) = bounds.as_chunks() else { return None };
     let ranges = pairs.iter().map(|[first, last]| (OpenId::new(*first), OpenId::new(*last))).collect();
-    bounds.is_sorted().then_some(LostOpens { ranges, until: LogTime::from_millis(until) })
+    let paths = paths.into_iter().map(|wire::LostPath { open, path }| (OpenId::new(open), path.into())).collect();
+    bounds.is_sorted().then_some(LostOpens { ranges, paths, until: LogTime::from_millis(until) })
 }

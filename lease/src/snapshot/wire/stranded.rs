@@ -20,4 +20,14 @@ pub(in crate::snapshot) struct LostOpens {
     pub(in crate::snapshot) bounds: Vec<u64>,
     #[prost(uint64, tag = "2")]
     pub(in crate::snapshot) until: u64,
+    #[prost(message, repeated, tag = "3")]
+    pub(in crate::snapshot) paths: Vec<LostPath>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(in crate::snapshot) struct LostPath {
+    #[prost(uint64, tag = "1")]
+    pub(in crate::snapshot) open: u64,
+    #[prost(string, tag = "2")]
+    pub(in crate::snapshot) path: String,
 }
