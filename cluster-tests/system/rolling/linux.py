@@ -4,6 +4,7 @@ It runs whole rounds until `--seconds` are over.
 """
 
 import time
+from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from functools import partial
 from pathlib import Path
@@ -42,7 +43,10 @@ def start_programs(linux: Linux, calls: ThreadPoolExecutor, points: dict[str, Pa
         # Nobody else uses an `untried` file before the end, so Linux keeps its lock to itself.
         for kind in ("tried", "untried"):
             linux.call(programs.keep_idle, point / f"{name}-{kind}")
-    start = partial(calls.submit, linux.call, seconds=OPTIONS.seconds + 600)
+
+    def start(program: Callable[[Path], int], path: Path) -> Future[int]:
+        return calls.submit(lambda: linux.call(program, path, seconds=OPTIONS.seconds + 600))
+
     running = {f"count {name}": start(programs.count, point) for name, point in points.items()}
     # With `vers=3.0` a failover can fail a rename that it interrupts (docs/clients.md).
     return running | {f"log {name}": start(programs.log, point / f"{name}.log") for name, point in points.items() if name != "older"}

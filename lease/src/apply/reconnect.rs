@@ -175,8 +175,12 @@ impl Step<'_> {
 
     /// Gives an open that waits for its client to a session.
     pub(super) fn take_back(&mut self, file: &FileKey, open: OpenId, session: SessionId, client: ClientGuid) {
-        if self.state.file(file).is_some_and(|record| record.stranded(open).is_some()) {
-            self.note_reconnect(client);
+        if let Some(stranded) = self.state.file(file).and_then(|record| record.stranded(open)) {
+            // A lazy client's ordinary reconnects do not mean that more will follow.
+            let is_lazy = self.state.file(file).and_then(|record| record.handle(open)).is_some_and(Handle::is_reconnected_lazily);
+            if !is_lazy || stranded.stage == StrandedStage::Asked {
+                self.note_reconnect(client);
+            }
             // Requests may wait for this sign of the client.
             self.wake.insert(file.clone());
         }

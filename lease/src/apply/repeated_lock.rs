@@ -20,8 +20,7 @@ impl File {
             return false;
         }
         if holder == through.id {
-            // Several processes can have the same shared lock through one open.
-            return asked.exclusive && asked == held.lock;
+            return asked == held.lock;
         }
         // A request through an open from before the failover may be a repeat, so it proves nothing.
         let is_new = self.handle(through.id).is_some_and(|handle| handle.is_of_linux() && handle.locks_in_doubt.is_none());
@@ -92,7 +91,9 @@ impl Step<'_> {
         let mut unknown = BTreeSet::new();
         for lock in asked.locks.iter().filter(|lock| lock.range.is_valid()) {
             let held = locks.overlapping(lock.range).filter(|held| record.is_unknown_lock(through, *lock, held));
-            unknown.extend(held.map(|held| held.number));
+            // Several processes can have the same shared lock through one open, and a repeat stands for one of them.
+            let (repeated, others): (Vec<_>, Vec<_>) = held.partition(|held| held.owner == LockOwner::Open(asked.open));
+            unknown.extend(repeated.last().into_iter().chain(&others).map(|held| held.number));
         }
         for number in unknown {
             self.state.edit_file(file).remove_lock(number);

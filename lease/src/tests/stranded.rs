@@ -256,3 +256,16 @@ fn a_lock_follows_a_reconnect_that_linux_has_repeated_as_a_new_open() {
     assert_eq!(linux.world.outcome(2, unlock), Ok(Outcome::Unlocked));
     assert_eq!(linux.world.outcome(1, lock(other_session, rival)), Ok(Outcome::Locked));
 }
+
+#[test]
+fn a_repeated_shared_lock_needs_one_unlock() {
+    let mut linux = Linux::new(Caching::None);
+    for _ in 0..2 {
+        linux.fail_over();
+        let locks = vec![RangeLock { range: RANGE, exclusive: false }];
+        let shared = Lock { session: linux.session, open: linux.open, locks, wait: false, sequence: None, allocation: 8 };
+        assert_eq!(linux.through_old_handle(Command::Lock(shared)), Ok(Outcome::Locked));
+    }
+    assert_eq!(linux.unlock(), Ok(Outcome::Unlocked));
+    assert!(!linux.world.state.file(&file(1)).unwrap().has_locks_of(linux.open));
+}
