@@ -14,7 +14,7 @@ Result = TypeVar("Result")
 
 STOP = Path("/run/stop")
 # Linux' SMB client fails a call with one of these around a reconnect (docs/clients.md).
-KERNEL_FAULTS = (errno.EAGAIN, errno.EHOSTDOWN)
+KERNEL_FAULTS = (errno.EAGAIN, errno.EHOSTDOWN, errno.ECONNABORTED)
 TRIES_MAX = 3
 COUNTER_BYTES = 8
 LINES_PER_LOG = 20
@@ -23,13 +23,13 @@ PAUSE_SECONDS = 0.1
 IDLE: dict[Path, int] = {}
 
 
-def patiently(call: Callable[[], Result]) -> Result:
+def patiently(call: Callable[[], Result], *further_faults: int) -> Result:
     """Repeats a call after a fault of the kernel."""
     for _ in range(TRIES_MAX - 1):
         try:
             return call()
         except OSError as error:
-            if error.errno not in KERNEL_FAULTS:
+            if error.errno not in (*KERNEL_FAULTS, *further_faults):
                 raise
             print(f"repeating {call!r:.100} after {error!r}", flush=True)
             time.sleep(1)
@@ -54,8 +54,8 @@ def increment(file: int) -> None:
     # The pause lets most failovers meet a held lock.
     time.sleep(PAUSE_SECONDS / 4)
     os.pwrite(file, (value + 1).to_bytes(COUNTER_BYTES, "big"), 0)
-    os.fsync(file)
-    patiently(partial(fcntl.lockf, file, fcntl.LOCK_UN))
+    patiently(partial(os.fsync, file))
+    patiently(partial(fcntl.lockf, file, fcntl.LOCK_UN), errno.EINVAL)
 
 
 def count(folder: Path) -> int:
@@ -87,7 +87,7 @@ def log(path: Path) -> int:
             file, following = following, None
         os.write(file, f"{number}\n".encode())
         if number % 3 == 0:
-            os.fsync(file)
+            patiently(partial(os.fsync, file))
         lines += 1
     os.close(file)
     if following is not None:

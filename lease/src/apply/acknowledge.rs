@@ -34,6 +34,7 @@ impl Step<'_> {
         // The subset is one of bits, not of numbers: RH is less than RW as a number (LS-100).
         let may_keep = |state: &Caching| state.is_subset_of(breaking.requested()) || Mutation::ClientKeepsTooMuch.is_on();
         let Some(state) = Caching::from_bits(bits).filter(may_keep) else {
+            self.repeat_ignored_break(&file, lease);
             return Some(Err(Rejection::AckExceedsTarget));
         };
         self.reply(id, Ok(Outcome::Acknowledged { state }));

@@ -45,6 +45,9 @@ impl Step<'_> {
         }
         self.drop_unknown_locks(&file, asked);
         let answer = self.attempt_lock(&file, asked, false);
+        if matches!(answer, None | Some(Err(Rejection::LockNotGranted))) {
+            self.ask_about_locks(&file);
+        }
         if answer.is_none() {
             let client = self.state.session(asked.session).expect("the session was just looked at").client;
             self.park(id, &file, Some(client), Waiting::Lock(asked.clone()));

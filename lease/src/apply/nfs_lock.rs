@@ -74,6 +74,9 @@ impl Step<'_> {
             return Some(Err(rejection));
         }
         self.free_yielding_locks(file);
+        if !parked {
+            self.ask_about_locks(file);
+        }
         let taken = self.take(file, Taker::without_open(parked), |state| {
             let mut demands = Demands::default();
             if let Some(record) = state.file(file) {

@@ -104,6 +104,7 @@ impl Step<'_> {
         };
         let forbidden = |locks: &Locks, range| locks.forbid(actor.open.map(LockOwner::Open), is_advisory, range, writes);
         if range.is_some_and(|range| locks.is_some_and(|locks| forbidden(locks, range))) {
+            self.ask_about_locks(file);
             return Err(Rejection::FileLockConflict);
         }
         let reach = locks.and_then(|locks| reach(operation, locks.allocation()));

@@ -92,7 +92,8 @@ impl Step<'_> {
         for lock in asked.locks.iter().filter(|lock| lock.range.is_valid()) {
             let held = locks.overlapping(lock.range).filter(|held| record.is_unknown_lock(through, *lock, held));
             // Several processes can have the same shared lock through one open, and a repeat stands for one of them.
-            let (repeated, others): (Vec<_>, Vec<_>) = held.partition(|held| held.owner == LockOwner::Open(asked.open));
+            let (repeated, others): (Vec<&LockRecord>, Vec<&LockRecord>) =
+                held.partition(|held| held.owner == LockOwner::Open(asked.open));
             unknown.extend(repeated.last().into_iter().chain(&others).map(|held| held.number));
         }
         for number in unknown {

@@ -12,6 +12,7 @@ use super::breaks::hold_of;
 use crate::command::{Access, Operation};
 use crate::effect::{Break, Effect};
 use crate::id::{ClientGuid, FileKey, Generation, OpenId};
+use crate::levels::STRANDED_OPENS_SINCE;
 use crate::limits::RECONNECT_AWAITED;
 use crate::mutation::FailoverMutation;
 use crate::outcome::Rejection;
@@ -55,6 +56,10 @@ impl File {
     fn can_ask_about(&self, open: OpenId) -> bool {
         let keeps_locks = self.has_locks_of(open) && !FailoverMutation::LockGivesWay.is_on();
         self.stranded(open).is_some_and(|stranded| stranded.is_back) && !keeps_locks
+    }
+
+    pub(super) fn has_waiting_locks(&self) -> bool {
+        self.parked().iter().any(|parked| matches!(parked.waiting, Waiting::Lock(_) | Waiting::NfsLock(_)))
     }
 
     fn stranded_under(&self, hold: HoldId) -> Vec<OpenId> {
@@ -109,6 +114,25 @@ impl Step<'_> {
         }
     }
 
+    /// Asks Linux whether it still has the file open in which its stranded opens have locks. It
+    /// sends neither an unlock nor a CLOSE for a file that a program closes during a failover.
+    pub(super) fn ask_about_locks(&mut self, file: &FileKey) {
+        let opens = self.state.file(file).into_iter().flat_map(File::stranded_opens);
+        for open in opens.collect::<Vec<_>>() {
+            self.ask_about_locks_of(file, open);
+        }
+    }
+
+    fn ask_about_locks_of(&mut self, file: &FileKey, open: OpenId) {
+        let Some(record) = self.state.file(file) else { return };
+        let Some(HoldId::Lease(lease)) = record.open(open).and_then(OpenRecord::hold) else { return };
+        let is_back = record.stranded(open).is_some_and(|stranded| stranded.is_back && stranded.stage == StrandedStage::Protected);
+        if is_back && record.has_locks_of_linux(open) {
+            self.set_stage(file, open, StrandedStage::Asked);
+            self.probe(file, lease);
+        }
+    }
+
     /// Asks about each stranded open of a file for which a break or a deletion waits.
     pub(super) fn ask_about_needed_opens(&mut self, file: &FileKey, under: Option<HoldId>) {
         let Some(record) = self.state.file(file) else { return };
@@ -123,6 +147,9 @@ impl Step<'_> {
     }
 
     pub(super) fn ask_if_needed(&mut self, file: &FileKey, open: OpenId) {
+        if self.state.file(file).is_some_and(File::has_waiting_locks) {
+            self.ask_about_locks_of(file, open);
+        }
         if self
             .state
             .file(file)
@@ -200,12 +227,26 @@ impl Step<'_> {
     /// Tells a client again of a running break, and starts its clock again. The client may have
     /// ignored that break, because it had not reconnected its open (MS-SMB2 3.2.5.19.2).
     pub(super) fn repeat_break(&mut self, file: &FileKey, id: HoldId) {
+        self.tell_break_anew(file, id, true);
+    }
+
+    /// Repeats a break that Linux has ignored. It does that if the answer to one of its opens has
+    /// overtaken the break, because that answer has the break's epoch.
+    pub(super) fn repeat_ignored_break(&mut self, file: &FileKey, id: HoldId) {
+        let Some(record) = self.state.file(file).filter(|_| self.state.rule_level() >= STRANDED_OPENS_SINCE) else { return };
+        if record.opens_under(id).any(|open| record.handle(open.id).is_some_and(Handle::is_of_linux)) {
+            self.tell_break_anew(file, id, false);
+        }
+    }
+
+    fn tell_break_anew(&mut self, file: &FileKey, id: HoldId, restarts_clock: bool) {
         let Some(to) = self.state.file(file).and_then(|record| self.state.route_of(record, id)) else { return };
         let mut hold = hold_of(self, file, id);
         let Some(breaking) = hold.breaking().copied() else { return };
         hold.generation = self.next_generation();
         hold.bump_epoch();
-        hold.standing = Standing::Breaking(breaking.due(Some(self.ack_by(file, id))));
+        let ack_by = breaking.ack_by().filter(|_| !restarts_clock).unwrap_or_else(|| self.ack_by(file, id));
+        hold.standing = Standing::Breaking(breaking.due(Some(ack_by)));
         self.tell_breaking(file, &hold, to);
         self.state.put_hold(file, hold);
     }
@@ -235,8 +276,7 @@ impl Step<'_> {
         let Some(stranded) = record.stranded(open) else { return };
         let is_of_linux = record.handle(open).is_some_and(Handle::is_of_linux);
         let hold = record.open(open).and_then(OpenRecord::hold);
-        let has_waiting_locks =
-            record.parked().iter().any(|parked| matches!(parked.waiting, Waiting::Lock(_) | Waiting::NfsLock(_)));
+        let has_waiting_locks = record.has_waiting_locks();
         let is_needed = record.open(open).is_some_and(|known| record.holds_up_break_or_deletion(known));
         if record.deleting().is_some() || is_needed && !is_of_linux {
             return self.close_stranded(file, open);

@@ -55,6 +55,8 @@ impl State {
             StrandedStage::Protected if handle.is_persistent() => handle.timeout,
             // An absent client delays other clients no longer than one that ignores a break.
             StrandedStage::Protected => handle.timeout.min(self.time_for_break(file, open)),
+            // A client that is merely slow must not lose a lock.
+            StrandedStage::Asked if file.has_locks_of_linux(open.id) => self.time_for_break(file, open),
             StrandedStage::Asked => RECONNECT_AWAITED,
             StrandedStage::Yielding | StrandedStage::Lost if handle.is_of_linux() && !stranded.is_back => ABSENT_LINUX_AWAITED,
             StrandedStage::Yielding | StrandedStage::Lost => handle.timeout,
@@ -232,8 +234,8 @@ impl Step<'_> {
         let known = record.open(open).expect("the deadline is that of an open");
         let handle = record.handle(open).expect("an open with a deadline has a handle");
         let stranded = handle.stranded.expect("the caller has seen that the open is stranded");
-        // Linux always sends the unlock, even if it never reconnects the open.
-        let is_awaited = handle.is_reconnected_lazily() || handle.is_of_linux() && record.has_locks_of(open);
+        // Linux may keep a lock without ever reconnecting its open.
+        let is_awaited = handle.is_reconnected_lazily() || record.has_locks_of_linux(open);
         let is_idle = stranded.is_back && is_awaited && !FailoverMutation::IdleOpenExpires.is_on();
         let is_needed = record.holds_up_break_or_deletion(known);
         let time = self.state.time_in_stage(record, known, handle, stranded);

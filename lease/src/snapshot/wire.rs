@@ -102,6 +102,7 @@ pub(super) struct Period {
 }
 
 #[derive(Clone, PartialEq, Message)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(super) struct Server {
     #[prost(uint32, tag = "1")]
     pub(super) version: u32,

@@ -195,12 +195,11 @@ pub(crate) fn directory(file: &FileKey, parent: FileId) -> FileKey {
 
 impl Index {
     pub(crate) fn add_open(&mut self, file: &FileKey, open: &OpenRecord) {
-        match open.session {
-            Some(session) => self.opens.entry(session).or_default().insert(open.id, file.spread()),
-            None => {
-                self.adrift.insert(open.id, file.spread());
-                self.adrift_of_client.insert((open.client, open.id));
-            }
+        if let Some(session) = open.session {
+            self.opens.entry(session).or_default().insert(open.id, file.spread());
+        } else {
+            self.adrift.insert(open.id, file.spread());
+            self.adrift_of_client.insert((open.client, open.id));
         }
         self.opens_count += 1;
         self.add_below(file, open);

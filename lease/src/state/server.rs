@@ -16,6 +16,7 @@ pub(crate) type Answer = Result<Outcome, Rejection>;
 
 /// An SMB server. One whose life has ended stays known, so that what that life still sends is refused.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(crate) struct Server {
     pub(crate) incarnation: Incarnation,
     pub(crate) ttl: Duration,

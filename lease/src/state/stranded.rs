@@ -94,6 +94,10 @@ impl File {
         self.has_stranded_opens() && self.opens_under(hold).all(|open| self.stranded(open.id).is_some_and(&test))
     }
 
+    pub(crate) fn has_locks_of_linux(&self, open: OpenId) -> bool {
+        self.handle(open).is_some_and(Handle::is_of_linux) && self.has_locks_of(open)
+    }
+
     pub(crate) fn has_locks_of(&self, open: OpenId) -> bool {
         self.locks().is_some_and(|locks: &Locks| locks.len_of(LockOwner::Open(open)) > 0)
     }

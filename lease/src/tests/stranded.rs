@@ -269,3 +269,40 @@ fn a_repeated_shared_lock_needs_one_unlock() {
     assert_eq!(linux.unlock(), Ok(Outcome::Unlocked));
     assert!(!linux.world.state.file(&file(1)).unwrap().has_locks_of(linux.open));
 }
+
+#[test]
+fn a_lock_ends_after_the_break_timeout_if_linux_has_closed_its_file() {
+    for is_open in [true, false] {
+        let mut linux = Linux::new(Caching::None);
+        linux.world.outcome(1, lock(linux.session, linux.open)).unwrap();
+        linux.fail_over();
+        let session = linux.world.session(1, 2, 99);
+        let rival = linux.world.open_id(1, open(session));
+        assert!(linux.world.ask(1, lock(session, rival)).iter().any(|effect| matches!(effect, Effect::Break(_))));
+        linux.wait(Duration::from_secs(30), Duration::from_millis(250));
+        assert_eq!(linux.world.outcome(1, lock(session, rival)), Err(Rejection::LockNotGranted));
+        if is_open {
+            linux.world.acknowledge(2, 1, 1, Caching::None);
+        }
+        linux.wait(Duration::from_secs(10), Duration::from_millis(250));
+        let expected = if is_open { Err(Rejection::LockNotGranted) } else { Ok(Outcome::Locked) };
+        assert_eq!(linux.world.outcome(1, lock(session, rival)), expected);
+    }
+}
+
+#[test]
+fn a_break_comes_again_with_a_new_epoch_if_linux_has_ignored_it() {
+    let mut linux = Linux::new(Caching::RWH);
+    let session = linux.world.session(1, 2, 99);
+    let Effect::Break(first) =
+        linux.world.ask(1, Command::Open(open(session))).into_iter().find(|effect| matches!(effect, Effect::Break(_))).unwrap()
+    else {
+        unreachable!()
+    };
+    linux.world.advance(RECONNECT_AWAITED);
+    let effects = linux.world.acknowledge(1, 1, 1, Caching::RWH);
+    assert!(
+        matches!(&effects[0], Effect::Break(second) if second.epoch != first.epoch && second.ack_by == first.ack_by),
+        "{effects:?}"
+    );
+}

@@ -32,6 +32,7 @@ pub(crate) enum Lock {
 
 /// A program's open file.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(crate) struct Handle {
     pub(crate) id: OpenId,
     /// The request that has opened it.

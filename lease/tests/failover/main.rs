@@ -6,6 +6,8 @@
 //! cargo test -p lease --features mutations --test failover -- --nocapture bug
 //! ```
 
+#![expect(clippy::unwrap_used, clippy::print_stdout, reason = "the models are parts of a test, and a single seed prints its log")]
+
 mod client;
 mod comeback;
 mod programs;

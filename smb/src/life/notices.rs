@@ -55,7 +55,7 @@ impl Life {
                 Notice::OplockBreak(notice) => self.tell_oplock_break(notice),
                 // The session of the service's own locks has no socket, and its other locks have to stay.
                 Notice::EarlyOpenLost(connection) => {
-                    self.connections_of(connection).iter().for_each(|connection| connection.hand_over())
+                    self.connections_of(connection).iter().for_each(|connection| connection.hand_over());
                 }
                 Notice::Evicted(connection) => self.end_connection(connection),
                 Notice::LeaseRevoked(lease, index) => {

@@ -11,10 +11,10 @@ use crate::proto::v1::action_request::Command as Wire;
 
 /// The command of a request about early answers.
 pub fn early_command_from(command: Option<&Wire>) -> Result<EarlyCommand, BadField> {
-    match newer_action_from(command)? {
-        Action::Early(command) => Ok(command),
-        _ => Err(BadField::new("command", "is not about early answers")),
-    }
+    let Action::Early(command) = newer_action_from(command)? else {
+        return Err(BadField::new("command", "is not about early answers"));
+    };
+    Ok(command)
 }
 
 /// The action of any request of `action.proto`.
@@ -71,7 +71,7 @@ pub(crate) fn early_command_to(command: EarlyCommand) -> Option<Wire> {
         }
         EarlyCommand::BorrowForClient { folder, path, for_changes, client } => {
             let borrow = pb::BorrowFirmly { folder: Some(file_key_to(&folder.key())), path: path.to_string(), for_changes };
-            Wire::BorrowForClient(pb::BorrowForClient { borrow: Some(borrow), client: client.to_bytes().to_vec().into() })
+            Wire::BorrowForClient(pb::BorrowForClient { borrow: Some(borrow), client: client.to_bytes().to_vec() })
         }
         EarlyCommand::Report(EarlyNames { made, lost }) => Wire::ReportEarlyNames(pb::ReportEarlyNames { made, lost }),
         EarlyCommand::Reclaim { id, seal, open } => {
