@@ -53,7 +53,18 @@ impl World {
             && let Some((&file, _)) = self.clients[client].handles.iter().find(|(_, handle)| !handle.is_connected)
         {
             self.reconnect(client, file);
-            self.clients[client].acts_at = self.now + self.rng.below(1500);
+            self.pause_reconnects(client);
+        }
+    }
+
+    /// A client that stalls between two reconnects may lose opens, but none with a lock.
+    fn pause_reconnects(&mut self, client: usize) {
+        let stalls = self.rng.percent(30);
+        self.clients[client].acts_at = self.now + if stalls { 6000 } else { self.rng.below(1500) };
+        if stalls && !self.clients[client].is_linux() {
+            for handle in self.clients[client].handles.values_mut().filter(|handle| !handle.is_connected) {
+                handle.may_be_lost |= handle.lock == Lock::None;
+            }
         }
     }
 

@@ -76,6 +76,10 @@ impl World {
             orphaned_at: None,
         };
         self.clients[client].handles.insert(file, handle);
+        // A random kill would seldom come before the record.
+        if seal.is_some() && self.servers.iter().all(|server| server.is_running) && self.rng.percent(25) {
+            self.kill(server);
+        }
     }
 
     fn close(&mut self, client: usize, file: usize) {
