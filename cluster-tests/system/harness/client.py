@@ -159,9 +159,9 @@ class Client:
         return {name: size for name, size in sizes.items() if name not in (".", "..")}
 
 
-def logon(host: str, user: str = "alice", password: str = "secret", signing: list[int] | None = None) -> Session:
+def logon(host: str, user: str = "alice", password: str = "secret") -> Session:
     connection = Connection(uuid.uuid4(), host, 445)
-    connection.connect(timeout=PATIENCE, preferred_signing_algos=signing)
+    connection.connect(timeout=PATIENCE)
     session = Session(connection, user, password, require_encryption=False, auth_protocol="ntlm")
     session.connect()
     return session

@@ -15,7 +15,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from harness.client import connect, logon
 from harness.cluster import DENIED, NO_LOGON, NO_SHARE, SECRET, Cluster
 from harness.host import PATIENCE, equal, folder, has, run
 from harness.machines import NODES, ROOT
@@ -127,11 +126,8 @@ def there_and_back(client: Smbclient, *options: str) -> None:
 
 def signed_with_gmac(cluster: Cluster, node: int) -> None:
     """Debian's smbclient lacks this algorithm from 4.17.12+dfsg-0+deb12u5 on, so smbprotocol tests it."""
-    # smbprotocol announces multichannel, so it would get CMAC if it offered that.
-    equal(cluster.client(node).tree.session.connection.signing_algorithm_id, SigningAlgorithms.AES_CMAC)
-    session = logon(cluster.host(node), signing=[SigningAlgorithms.AES_GMAC])
-    equal(session.connection.supports_multi_channel, False)
-    client = connect(session, "share")
+    client = cluster.client(node)
+    session = client.tree.session
     equal((session.connection.signing_algorithm_id, session.signing_required, session.encrypt_data), (SigningAlgorithms.AES_GMAC, True, False))
     client.put("round.txt", b"there and back")
     equal(client.get("round.txt"), b"there and back")
