@@ -263,7 +263,7 @@ impl FirmMutation {
 pub enum FailoverMutation {
     /// A failover ends an open as the client's own disconnect does.
     StrandsNothing,
-    /// A lock gives way to a rival although its client is connected.
+    /// The table gives a lock to another client while its holder still reconnects other opens.
     LockGivesWay,
     /// The lease of an idle client runs out although that client is connected.
     IdleOpenExpires,

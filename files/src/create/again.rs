@@ -120,12 +120,14 @@ impl Share {
         caller.enter(self)?;
         let _room = (caller.charge(Kept::Open(0))?, caller.await_descriptors().await?);
         let service = Arc::clone(&caller.service);
-        // The file comes first for the reason that `await_old_mount` gives. `serve_again` handles any error.
+        // The service opens the file before it borrows the open, as `await_old_mount` explains.
+        // After an error, `serve_again` tries again and reports it.
         let opening = service.vouch_during(caller.session, self.config().share, service.open_known(self, file, paths));
         let found = caller.wait_for_storage(opening).await.ok().map(Box::new);
         let borrowed = service.table.borrow_open(caller.session, id).await;
         if let Err(CallError::Unavailable(_)) = borrowed {
-            // The table may yet lend the open, and no request would give it back.
+            // The table may still apply the unanswered `Borrow`, so the service sends its
+            // `GiveBack` now.
             service.end_loan(caller.session, id).await;
         }
         let Reconnected { lease, oplock, durable, before, .. } = borrowed?;
@@ -209,7 +211,8 @@ pub(super) async fn serve_again(
             return Err(error.into());
         }
         Err(_) if durable.is_some() && before.options & OF_LINUX.bits() != 0 && service.strands_opens() => {
-            // After "not found" Linux would open whichever file has the name now, and tell no program.
+            // After "not found" Linux would open whichever file has the name now, and tell no
+            // program.
             service.table.call_failover(FailoverCommand::Lose { session: caller.session, open: id }).await?;
             service.note_lost_open(share, id, Some(&before.name));
             return Err(Error::Rejected(Rejection::FileForcedClosed));

@@ -104,7 +104,8 @@ impl Service {
         Err(storage::Error::Unavailable)
     }
 
-    /// Accepts intents and stranded opens once the cluster has them, and resolves the doubts. It ends with the incarnation.
+    /// Tells the table that this server supports intents and stranded opens, once the rule level
+    /// has them. It also resolves the intents of lost servers, until the incarnation ends.
     pub(super) async fn follow_intents(service: Weak<Service>, mut counts: watch::Receiver<IntentCounts>) {
         let (mut has_accepted, mut resolving) = (false, BTreeMap::new());
         let mut strands_opens = false;

@@ -8,7 +8,8 @@ use lease::{OpenId, VolumeId};
 
 /// The most files that `tenure doctor` names. The log has all damaged files.
 const NAMED_MAX: usize = 20;
-/// The most lost opens that the node remembers. Linux asks for one again at each call of its program.
+/// The most lost opens that the node remembers. Linux asks for one again at each call of its
+/// program.
 const LOST_OPENS_MAX: usize = 1024;
 /// How long `tenure doctor` names a damaged file.
 const NAMED_FOR: Duration = Duration::from_secs(24 * 3600);

@@ -61,7 +61,8 @@ impl Step<'_> {
         let soon = self.state.now().after(RECONNECT_AWAITED);
         let keeps_locks = self.state.rule_level() >= STRANDED_OPENS_SINCE;
         for open in opens {
-            // A client reconnects its opens one after the other, which can take longer than a moment.
+            // A client reconnects its opens one after the other, which can take longer than a
+            // moment.
             if keeps_locks
                 && self
                     .state

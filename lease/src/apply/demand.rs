@@ -120,8 +120,8 @@ impl Demands {
         others.filter(|hold| is_in_the_way(hold)).for_each(|hold| self.ask(file, hold, Reason::Overwrite));
     }
 
-    /// An open is in the way, and no break can remove it. The request is refused, unless the open is
-    /// stranded, because its client may have forgotten it.
+    /// An open is in the way, and no break can remove it. The request is refused, unless the open
+    /// is stranded, because its client may have forgotten it.
     pub(super) fn refuse_for(&mut self, file: &File, open: OpenId, refusal: Rejection) -> Result<(), Rejection> {
         file.stranded(open).ok_or(refusal)?;
         self.blockers.push(Blocker { file: file.key().clone(), open, refusal: Some(refusal) });

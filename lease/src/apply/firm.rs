@@ -56,7 +56,8 @@ impl State {
             // Only an open under RWH may become an orphan. Another client's open ends any orphan,
             // but ends a recorded open only if that caches writes.
             Some(_) if grant.lease.is_none_or(|lease| lease.state != Caching::RWH) || open.delete_on_close => return None,
-            // Linux would not reclaim the open in time, and no node could break its lease meanwhile.
+            // Linux reconnects such an open only at its next use. If this server died before it has
+            // recorded the open, no node could break the lease until then.
             Some(durable)
                 if !durable.v2 && self.keeps_for_linux(open.options) && !FailoverMutation::AnswersLazyClientEarly.is_on() =>
             {

@@ -49,8 +49,8 @@ fn check_open(
         None => !handle.is_persistent(),
     };
     if rule_level >= STRANDED_OPENS_SINCE && handle.is_of_linux() && (handle.stranded.is_some() || asked.persistent) {
-        // Linux' reconnect has the persistent flag of its mount and the present lease key of its inode.
-        // The table compares neither.
+        // Linux' reconnect has the persistent flag of its mount and the present lease key of its
+        // inode. The table compares neither.
         let is_kept = handle.stranded.is_some() || handle.outlives_caching() || file.handle_caching(open).is_some();
         return if named && is_kept && open.client == client { Ok(()) } else { none };
     }
@@ -166,8 +166,8 @@ impl Step<'_> {
             && record.locks().is_none()
         {
             // Linux reconnects to write its cache back during a break. If the answer has the flag
-            // BREAK_IN_PROGRESS, Linux never sends the locks that it has cached. Without the flag it
-            // goes on caching writes, and sends its locks when the table repeats the break.
+            // BREAK_IN_PROGRESS, Linux never sends the locks that it has cached. Without the flag
+            // it goes on caching writes, and sends its locks when the table repeats the break.
             lease.breaking = false;
         }
         Outcome::Reconnected { open, lease, oplock, durable, before }

@@ -29,8 +29,9 @@ impl File {
         is_new && has_same_lease && (asked.exclusive || held.lock.exclusive)
     }
 
-    /// True if Linux may take the locks of a stranded open for those of a `newer` one. If a failover
-    /// interrupts a reconnect, Linux repeats it as a new open, and does not send its locks again.
+    /// True if Linux may take the locks of a stranded open for those of a `newer` one. If a
+    /// failover interrupts a reconnect, Linux repeats it as a new open, and does not send its locks
+    /// again.
     pub(super) fn may_stand_for(&self, newer: OpenId, stranded: OpenId) -> bool {
         let Some((new, old)) = self.open(newer).zip(self.open(stranded)) else { return false };
         let is_of_linux = self.stranded(stranded).is_some() && self.handle(stranded).is_some_and(Handle::is_of_linux);
@@ -74,7 +75,8 @@ impl Step<'_> {
         }
     }
 
-    /// Notes that Linux may not know an open's locks with a number up to `last`. With 0 it knows all.
+    /// Notes that Linux may not know an open's locks with a number up to `last`. With 0 it knows
+    /// all.
     pub(super) fn doubt_locks_of(&mut self, file: &FileKey, open: OpenId, last: u64) {
         if self.state.file(file).and_then(|record| record.handle(open)).is_some_and(Handle::is_of_linux) {
             self.state.edit_file(file).edit_handle(open, |handle| handle.locks_in_doubt = Some(last));
@@ -91,7 +93,8 @@ impl Step<'_> {
         let mut unknown = BTreeSet::new();
         for lock in asked.locks.iter().filter(|lock| lock.range.is_valid()) {
             let held = locks.overlapping(lock.range).filter(|held| record.is_unknown_lock(through, *lock, held));
-            // Several processes can have the same shared lock through one open, and a repeat stands for one of them.
+            // Several processes can have the same shared lock through one open, and a repeat stands
+            // for one of them.
             let (repeated, others): (Vec<&LockRecord>, Vec<&LockRecord>) =
                 held.partition(|held| held.owner == LockOwner::Open(asked.open));
             unknown.extend(repeated.last().into_iter().chain(&others).map(|held| held.number));

@@ -32,7 +32,7 @@ pub(super) struct Blocker {
     pub(super) refusal: Option<Rejection>,
 }
 
-/// What has become of the blockers of a request.
+/// The table's verdict on the stranded opens that block a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Blockers {
     /// None is in the way.
@@ -97,7 +97,8 @@ impl Step<'_> {
         Ok(if yielding.is_empty() { Blockers::Clear } else { Blockers::Closed })
     }
 
-    /// Takes the locks of the opens that give way, if the table checks this operation against locks.
+    /// Takes the locks of the opens that give way, if the table checks this operation against
+    /// locks.
     pub(super) fn free_yielding_locks_for(&mut self, file: &FileKey, operation: &Operation) {
         if matches!(operation, Operation::Read { range: Some(_) } | Operation::Write { range: Some(_) }) {
             self.free_yielding_locks(file);

@@ -26,8 +26,9 @@ const RECONNECTS_NOTED_EVERY: Duration = Duration::from_millis(250);
 const SERVER_CHECKED_EVERY: Duration = Duration::from_millis(250);
 
 impl State {
-    /// True if the client's server was alive at this `deadline`, so that the silence is the client's
-    /// own. A request of that client that waits for the file proves the same, without a renewal.
+    /// True if the client's server was alive at this `deadline`, so that the silence is the
+    /// client's own. A request of that client that waits for the file proves the same, without a
+    /// renewal.
     fn has_reached_client(&self, file: &File, client: ClientGuid, deadline: LogTime) -> bool {
         let server = self.route(client).and_then(|route| self.server(route.server));
         let has_just_renewed =
@@ -124,7 +125,8 @@ impl Step<'_> {
             return;
         }
         let mut users: BTreeMap<ClientGuid, BTreeSet<Option<Arc<str>>>> = BTreeMap::new();
-        // With Linux' mount option `multiuser`, one account can have several sessions on a connection.
+        // With Linux' mount option `multiuser`, one account can have several sessions on a
+        // connection.
         let has_sibling = |session: &&Session| {
             let mut others = self.state.index().sessions_of(session.route.server, Some(session.route.connection));
             loss == Loss::Logoff && others.any(|other| !sessions.contains(&other) && self.state.user(other) == session.user)
@@ -140,7 +142,8 @@ impl Step<'_> {
             };
             let left = self.state.adrift_of(client).filter(is_left).map(|(file, open)| (file.key().clone(), open.id));
             for (file, open) in left.collect::<Vec<_>>() {
-                // The session may have borrowed the open for a lock whose answer the client has missed.
+                // The session may have borrowed the open for a lock whose answer the client has
+                // missed.
                 self.doubt_locks_of(&file, open, self.state.meta().tickets);
                 self.mark_client_away(&file, open, loss);
             }

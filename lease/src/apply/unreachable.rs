@@ -6,8 +6,9 @@ use crate::id::{FileKey, OpenId};
 use crate::state::{Handle, Hold, HoldId, Standing, Untold};
 
 impl Step<'_> {
-    /// Ends the opens under a hold that do not outlive that caching is taken from them and nobody is told: all but resilient, persistent
-    /// and stranded ones, those included that are durable (LS-089, LS-153). Hands back the hold if any open is left under it.
+    /// Ends the opens under a hold that do not outlive that caching is taken from them and nobody
+    /// is told: all but resilient, persistent and stranded ones, those included that are durable
+    /// (LS-089, LS-153). Hands back the hold if any open is left under it.
     pub(super) fn close_frail(&mut self, file: &FileKey, hold: HoldId) -> Option<Hold> {
         let record = self.state.file(file)?;
         let lasts = |open: OpenId| record.handle(open).is_some_and(Handle::outlives_caching) || record.stranded(open).is_some();

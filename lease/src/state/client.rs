@@ -27,8 +27,8 @@ pub(crate) struct Lapses {
     pub(crate) until: LogTime,
 }
 
-/// An SMB client: its connections to all servers of the cluster, oldest first. One without connections is not known, unless the table
-/// remembers its lapses or its lost opens.
+/// An SMB client: its connections to all servers of the cluster, oldest first. One without
+/// connections is not known, unless the table remembers its lapses or its lost opens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Client {
     id: ClientGuid,

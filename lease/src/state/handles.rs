@@ -106,7 +106,7 @@ pub(crate) struct Handles {
     persistent_adrift: BTreeSet<OpenId>,
     /// The stranded opens that no session has borrowed.
     pub(super) stranded: BTreeSet<OpenId>,
-    /// Those of them whose clients have to answer now. Requests that wait for the file wait for them too.
+    /// The stranded opens in the stage `Asked`. Each parked request of the file waits for them.
     pub(super) asked: BTreeSet<OpenId>,
 }
 

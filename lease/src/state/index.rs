@@ -118,7 +118,7 @@ pub(crate) struct Index {
     pub(crate) opens: BTreeMap<SessionId, Opens>,
     /// Opens without a session.
     pub(crate) adrift: BTreeMap<OpenId, u64>,
-    /// The same opens, by their clients.
+    /// The opens without a session, by their clients.
     pub(crate) adrift_of_client: BTreeSet<(ClientGuid, OpenId)>,
     /// The opens that may have lost writes, each with the hash of its file.
     pub(crate) damaged: BTreeMap<OpenId, u64>,

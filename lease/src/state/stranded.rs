@@ -24,7 +24,8 @@ pub(crate) enum StrandedStage {
     Protected,
     /// A request waits for a sign that the connected client still knows the open.
     Asked,
-    /// The client has given no sign. The open keeps its rights only until another request needs them.
+    /// The client has given no sign. The open keeps its rights only until another request needs
+    /// them.
     Yielding,
     /// The table has given the open's locks or cached writes away. The open has no access left,
     /// and stays so that its client learns of the loss.
@@ -37,7 +38,7 @@ impl StrandedStage {
     }
 }
 
-/// What the table knows of an open that Linux uses without a reconnect.
+/// The state of an open that Linux uses without a reconnect.
 #[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OldHandle {
@@ -143,7 +144,8 @@ impl State {
         self.session(session).is_some()
     }
 
-    /// True if the table needs a [`Return`](crate::FailoverCommand::Return) for this session and share.
+    /// True if the table needs a [`Return`](crate::FailoverCommand::Return) for this session and
+    /// share.
     #[doc(hidden)]
     pub fn needs_return(&self, session: SessionId, share: ShareId) -> bool {
         self.awaiting_return(session, share).next().is_some()
@@ -191,8 +193,8 @@ impl State {
         Some((file, file.open(open)?))
     }
 
-    /// The open without a session that a session's client knows by this CreateGuid, and true if that
-    /// open is persistent.
+    /// The open without a session that a session's client knows by this CreateGuid, and true if
+    /// that open is persistent.
     #[doc(hidden)]
     pub fn kept_open_named(&self, session: SessionId, guid: CreateGuid) -> Option<(OpenId, bool)> {
         let is_meant = |(file, open): &(&File, &OpenRecord)| open.session.is_none() && self.is_owner(session, file, open);

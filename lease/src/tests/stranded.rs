@@ -100,7 +100,8 @@ impl Linux {
         self.world.outcome(self.server, Command::Reconnect(request))
     }
 
-    /// Lets time pass while both servers renew their registrations. Returns the answers to parked requests.
+    /// Lets time pass while both servers renew their registrations. Returns the answers to parked
+    /// requests.
     fn wait(&mut self, time: Duration, step: Duration) -> Vec<Result<Outcome, Rejection>> {
         let end = self.world.now.after(time);
         let mut effects = Vec::new();

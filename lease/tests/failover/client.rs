@@ -1,4 +1,4 @@
-//! What a model client believes about its files.
+//! The model clients, and the state of their open files.
 
 use std::collections::BTreeMap;
 
@@ -12,9 +12,11 @@ pub(crate) const AVAILABLE_SHARE: ShareId = ShareId::new(1);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Linux on a default share. It reconnects an open only to read or write, and forgets it without a CLOSE.
+    /// Linux on a default share. It reconnects an open only to read or write, and forgets it
+    /// without a CLOSE.
     LazyLinux,
-    /// Linux on a share with `early_answers`. It also reconnects all opens after its return, one after the other.
+    /// Linux on a share with `early_answers`. It also reconnects all opens after its return, one
+    /// after the other.
     Linux,
     /// It reconnects all opens before it uses any, and ignores their breaks until then.
     Mac,

@@ -151,7 +151,8 @@ impl World {
             Err(refusal) => refusal,
         };
         assert!(handle.may_be_lost, "client {client} has come back in time, and loses file {file}: {refusal}");
-        // After "not found" Linux opens the file anew. That is harmless only for an orphan that nobody else has used.
+        // After "not found" Linux opens the file anew. That is harmless only for an orphan that
+        // nobody else has used.
         let is_silent = self.clients[client].is_linux() && refusal == Rejection::NoSuchDurableOpen;
         let is_untouched = handle.orphaned_at.is_some()
             && !handle.has_to_fail
@@ -183,7 +184,8 @@ impl World {
         Some(answer)
     }
 
-    /// True if the table has closed the open, so that only the client's next request can learn of that.
+    /// True if the table has closed the open, so that only the client's next request can learn of
+    /// that.
     pub(crate) fn is_closed_behind_back(&self, client: usize, handle: &Handle) -> bool {
         let is_lost = matches!(self.state.old_handle(self.clients[client].session(), handle.id), Some(OldHandle::Lost(_)));
         let is_gone = is_lost && !self.state.opens().any(|open| open.id == handle.id);
@@ -202,7 +204,8 @@ impl World {
         true
     }
 
-    /// Sends the cached writes and the cached lock. False if the program has lost its open on the way.
+    /// Sends the cached writes and the cached lock. False if the program has lost its open on the
+    /// way.
     pub(crate) fn write_cache_back(&mut self, client: usize, file: usize) -> bool {
         if self.handle(client, file).has_cached_writes && !self.reconnect(client, file) {
             return false;

@@ -17,7 +17,8 @@ const SERVERS: usize = 3;
 const ROUNDS: usize = 150;
 /// In milliseconds, like all times here.
 const STEP: u64 = 100;
-/// The longest wait for a client that is away: the break timeout of a persistent open, and a margin.
+/// The longest wait for a client that is away: the break timeout of a persistent open, and a
+/// margin.
 const WAIT_MAX: u64 = 200_000;
 /// The longest wait while every client is connected, for one break timeout and for reclaims.
 const WAIT_AMONG_CONNECTED_MAX: u64 = 45_000;

@@ -71,8 +71,9 @@ impl Compound {
 
     /// Gives a client the open that the table has kept for it. The node has taken that over with the client's session.
     ///
-    /// That also works after RECLAIM_COMPLETE, which a Mac sends before its reclaims. RFC 8881, 18.51.3
-    /// forbids it to protect other clients, but the table has given the open to none of them.
+    /// That also works after RECLAIM_COMPLETE, which a Mac sends before its reclaims. RFC 8881,
+    /// 18.51.3 forbids it to protect other clients, but the table has given the open to none of
+    /// them.
     pub(super) fn reclaim_open(&mut self, asked: &decode::Open) -> Result<()> {
         let (client, wanted, key) = (self.client()?, modes(asked.access, asked.deny)?, open_key(self.key()?, &asked.owner));
         let id = {

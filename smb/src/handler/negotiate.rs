@@ -26,9 +26,9 @@ const DIALECTS: [Dialect; 5] = [Dialect::SMB_3_1_1, Dialect::SMB_3_0_2, Dialect:
 const CIPHERS: [Cipher; 4] = [Cipher::Aes128Gcm, Cipher::Aes128Ccm, Cipher::Aes256Gcm, Cipher::Aes256Ccm];
 /// Ways of signing, from the one that is preferred on.
 const SIGNING: [SigningAlgorithm; 3] = [SigningAlgorithm::AesGmac, SigningAlgorithm::AesCmac, SigningAlgorithm::HmacSha256];
-/// The same for a client that may bind further channels. The nonce of GMAC is the MessageId, which
-/// each connection counts from 0, and each bind is signed with the session's key. So one key would
-/// sign different messages with one nonce.
+/// The order of preference for a client that may bind further channels. The nonce of GMAC is the
+/// MessageId, which each connection counts from 0, and each bind is signed with the session's key.
+/// So one key would sign different messages with one nonce.
 const SIGNING_WITH_CHANNELS: [SigningAlgorithm; 3] =
     [SigningAlgorithm::AesCmac, SigningAlgorithm::HmacSha256, SigningAlgorithm::AesGmac];
 /// The longest read, write and transaction of a client that does not know of more than one credit a request.

@@ -21,8 +21,9 @@ use crate::wire::{NtStatus, Target as Addressed};
 
 /// What one may do with pipes: nothing that changes them.
 const PIPES_ALLOW: u32 = 0x0012_00A9;
-/// The table repeats breaks when it learns of a client's return. This delay lets the response to the
-/// tree connect arrive first. It also saves the log entry if the client has reconnected everything by then.
+/// The table repeats breaks when it learns of a client's return. This delay lets the response to
+/// the tree connect arrive first. It also saves the log entry if the client has reconnected
+/// everything by then.
 const RETURN_NOTED_AFTER: Duration = Duration::from_millis(100);
 
 pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {

@@ -83,8 +83,9 @@ pub(super) fn with_client_traits(wanted: Wanted, context: &Context, request: &Cr
     Ok(wanted.with_posix_extensions(is_given.then_some(mode & 0o7777)))
 }
 
-/// True if the request comes from Linux' SMB client. With `vers=3.0` or `2.1` only its contexts show
-/// that: beside a durable open Linux asks for the file's id, and Windows and Macs for the maximal access.
+/// True if the request comes from Linux' SMB client. With `vers=3.0` or `2.1` only its contexts
+/// show that: beside a durable open Linux asks for the file's id, and Windows and Macs for the
+/// maximal access.
 fn is_of_linux(context: &Context, request: &CreateRequest<'_>) -> bool {
     let contexts = &request.contexts;
     let wants_durable = contexts.durable || contexts.durable_v2.is_some();

@@ -99,7 +99,7 @@ pub(super) async fn answer(
     Ok(Created { durable: created.durable.filter(|_| file_id.is_none()), ..created })
 }
 
-/// Tells the operator of a refused reconnect, and Linux that its cache of the file is void.
+/// Logs a refused reconnect. Linux also gets a lease break, so that it drops its cache.
 fn report_loss(context: &Context, share: &Share, wanted: &Reconnecting, error: &Error) {
     let path = wanted.path.as_ref().map(ToString::to_string);
     if *error == Error::Rejected(Rejection::FileForcedClosed) {
@@ -127,7 +127,8 @@ fn repeated_open(request: &CreateRequest<'_>, again: &Reconnecting, is_mac: bool
         | CreateOptions::RANDOM_ACCESS
         | CreateOptions::OPEN_FOR_BACKUP_INTENT;
     let v2 = |create_guid| DurableRequest::V2 { create_guid, timeout: Duration::ZERO, persistent: false };
-    // Up to macOS 12 a reconnect has zeros for both. A Mac gets only opens early that share everything.
+    // Up to macOS 12 a reconnect has zeros for the access and the share mode. The node answers a
+    // Mac's open early only if it shares everything, so the share mode is known.
     let (desired, share_access) = if request.desired_access.is_empty() && is_mac {
         (AccessMask::MAXIMUM_ALLOWED, ShareAccess::all())
     } else {
