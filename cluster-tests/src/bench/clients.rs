@@ -84,7 +84,7 @@ pub async fn measure(plan: &Plan) -> Result<Vec<Figure>> {
         figure(&format!("all log on and open {LEASES} files"), many.arrival.as_secs_f64(), "s", None),
         figure("p99 of an open", many.p99_ms, "ms", None),
         figure("all have heard of a new file", many.heard.as_secs_f64(), "s", None),
-        figure("the leader is killed: all handles are back", many.back.as_secs_f64(), "s", Some(Bar::AtMost(10.0))),
+        figure("the leader is killed: all handles are back", many.back.as_secs_f64(), "s", Some(Bar::AtMost(8.0))),
         figure("the leader is killed: handles lost", as_float(few.lost + many.lost), "handles", Some(Bar::AtMost(0.0))),
         growth("memory", |site| site.bytes),
         growth("time to log on", |site| site.arrival.as_secs_f64()),

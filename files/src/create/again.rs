@@ -175,8 +175,12 @@ pub(super) async fn serve_again(
     let created = |open, (stat, maximal)| Created { open, action: CreateAction::Opened, lease, oplock, durable, stat, maximal };
     let (of_share, token) = (Arc::clone(share), Arc::clone(&caller.token));
     let look = move |handle: &Handle| {
+        // A handle that this request has opened still has the permissions of its folders.
+        let above = if handle.above().is_empty() { handle.above_now()? } else { handle.above().to_vec() };
         // Shares inside each other have one volume, so the table may give back an open of another.
-        let above = Some(handle.above_now()?).filter(|_| of_share.reaches(&handle.path())).ok_or(NotFound)?;
+        if !of_share.reaches(&handle.path()) {
+            return Err(NotFound);
+        }
         Ok((handle.stat()?, maximal(&of_share, &token, handle, &above)?))
     };
     if let Some(open) = caller.waiter.open(id) {

@@ -123,11 +123,14 @@ impl Step<'_> {
             self.close_open(file, id, None);
             return;
         }
-        self.detach(file, id);
         if is_borrowed {
+            self.detach(file, id);
             self.mark_client_away(file, id, loss);
         } else if is_stranded {
+            self.take_from_session(file, id);
             self.strand(file, id);
+        } else {
+            self.detach(file, id);
         }
         // An oplock or a delegation was its session's only; a lease may be told elsewhere.
         if let Some(own @ (HoldId::Oplock(_) | HoldId::Delegation(_))) = open.hold() {
@@ -138,16 +141,20 @@ impl Step<'_> {
 
     /// Takes an open from its session, and starts its timeout.
     pub(super) fn detach(&mut self, file: &FileKey, id: OpenId) {
+        self.take_from_session(file, id);
+        let now = self.state.now();
+        self.state.edit_file(file).edit_handle(id, |handle| handle.until = Some(now.after(handle.timeout)));
+    }
+
+    fn take_from_session(&mut self, file: &FileKey, id: OpenId) {
         let Some(open) = self.state.file(file).and_then(|record| record.open(id)).copied() else { return };
         self.leave_free_use(file, &open);
-        let now = self.state.now();
         let mut edit = self.state.edit_file(file);
         if open.free.is_some() || open.unseen {
             // Whoever serves the client next does not know what was written.
             edit.edit_open(id, |open| (open.free, open.modified, open.unseen) = (None, open.modified || open.unseen, false));
         }
         edit.set_session(id, None, open.client);
-        edit.edit_handle(id, |handle| handle.until = Some(now.after(handle.timeout)));
     }
 
     /// The client of an open did not come back in time (MS-SMB2 3.3.6.2).

@@ -287,14 +287,23 @@ impl Step<'_> {
         if has_waiting_locks {
             self.free_yielding_locks(file);
         }
-        let all_give_way = |id: &HoldId| {
-            self.state.file(file).is_some_and(|record| {
-                record.hold(*id).and_then(Hold::breaking).is_some()
-                    && record.are_all_stranded_under(*id, |stranded| stranded.stage.gives_way())
-            })
-        };
-        if let Some(id) = hold.filter(all_give_way) {
-            self.revoke(id);
+        if let Some(hold) = hold {
+            self.move_break_on(file, hold);
+        }
+    }
+
+    /// Acts on a break that a stranded open's client has not answered.
+    fn move_break_on(&mut self, file: &FileKey, hold: HoldId) {
+        let Some(record) = self.state.file(file) else { return };
+        if record.hold(hold).and_then(Hold::breaking).is_none() {
+            return;
+        }
+        if record.are_all_stranded_under(hold, |stranded| stranded.stage.gives_way()) {
+            self.revoke(hold);
+        } else if !record.are_all_stranded_under(hold, |_| true) {
+            // Linux ignores a break while no program has the file open. It may have opened the file
+            // since, and can then answer.
+            self.repeat_ignored_break(file, hold);
         }
     }
 

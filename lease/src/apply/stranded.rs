@@ -14,7 +14,7 @@ use crate::levels::STRANDED_OPENS_SINCE;
 use crate::limits::{ABSENT_LINUX_AWAITED, LOST_OPENS_KEPT, RECONNECT_AWAITED};
 use crate::mutation::FailoverMutation;
 use crate::state::{
-    Client, File, Handle, HoldId, Keyed, LostOpens, News, OpenRecord, Scope, Server, Session, State, Stranded, StrandedStage,
+    Client, File, Handle, Hold, HoldId, Keyed, LostOpens, News, OpenRecord, Scope, Server, Session, State, Stranded, StrandedStage,
     Survival,
 };
 use crate::time::LogTime;
@@ -82,32 +82,35 @@ impl File {
 impl Step<'_> {
     /// Strands an open that has just lost its session.
     pub(super) fn strand(&mut self, file: &FileKey, open: OpenId) {
-        let stranded = Stranded { stage: StrandedStage::Protected, is_back: false, answered_up_to: 0 };
-        self.state.edit_file(file).edit_handle(open, |handle| handle.stranded = Some(stranded));
-        self.set_stage(file, open, StrandedStage::Protected);
+        self.begin_stage(file, open, Stranded { stage: StrandedStage::Protected, is_back: false, answered_up_to: 0 });
     }
 
     /// Puts a stranded open into a stage, and gives it the whole time of that stage.
     pub(super) fn set_stage(&mut self, file: &FileKey, open: OpenId, stage: StrandedStage) {
+        if let Some(before) = self.state.file(file).and_then(|record| record.handle(open)?.stranded) {
+            self.begin_stage(file, open, Stranded { stage, ..before });
+        }
+    }
+
+    fn begin_stage(&mut self, file: &FileKey, open: OpenId, stranded: Stranded) {
         let Some(record) = self.state.file(file) else { return };
         let Some((known, handle)) = record.open(open).zip(record.handle(open)) else { return };
-        let Some(before) = handle.stranded else { return };
-        let stranded = Stranded { stage, ..before };
+        let was_asked = handle.stranded.is_some_and(|before| before.stage == StrandedStage::Asked);
         let until = self.state.now().after(self.state.time_in_stage(record, known, handle, stranded));
         self.state.edit_file(file).edit_handle(open, |handle| {
             handle.stranded = Some(stranded);
             handle.until = Some(until);
         });
-        if before.stage == StrandedStage::Asked {
+        if was_asked {
             self.wake.insert(file.clone());
         }
     }
 
     /// Gives a stranded open its rights and its time again, unless it is lost.
     pub(super) fn protect(&mut self, file: &FileKey, open: OpenId) {
-        let Some(stranded) = self.state.file(file).and_then(|record| record.stranded(open)) else { return };
-        let stage = if stranded.stage == StrandedStage::Lost { StrandedStage::Lost } else { StrandedStage::Protected };
-        self.set_stage(file, open, stage);
+        if let Some(stranded) = self.state.file(file).and_then(|record| record.stranded(open)) {
+            self.begin_stage(file, open, stranded.protected());
+        }
     }
 
     pub(super) fn edit_stranded(&mut self, file: &FileKey, open: OpenId, edit: impl FnOnce(&mut Stranded)) {
@@ -186,15 +189,13 @@ impl Step<'_> {
     /// The client of a stranded open can act on breaks again. It is told what it has missed.
     pub(super) fn welcome_back(&mut self, file: &FileKey, open: OpenId) {
         let Some(record) = self.state.file(file) else { return };
-        if record.stranded(open).is_none_or(|stranded| stranded.is_back) {
-            return;
-        }
+        let Some(stranded) = record.stranded(open).filter(|stranded| !stranded.is_back) else { return };
         let hold = record.open(open).and_then(OpenRecord::hold);
         let is_back = |other: &OpenRecord| record.stranded(other.id).is_some_and(|stranded| stranded.is_back);
-        let unreached = hold.filter(|hold| !record.opens_under(*hold).any(is_back));
+        let is_breaking = |hold: &HoldId| record.hold(*hold).and_then(Hold::breaking).is_some();
+        let unreached = hold.filter(is_breaking).filter(|hold| !record.opens_under(*hold).any(is_back));
         let is_of_linux = record.handle(open).is_some_and(Handle::is_of_linux);
-        self.edit_stranded(file, open, |stranded| stranded.is_back = true);
-        self.protect(file, open);
+        self.begin_stage(file, open, Stranded { is_back: true, ..stranded.protected() });
         if let Some(hold) = unreached {
             self.repeat_break(file, hold);
         }

@@ -34,7 +34,7 @@ pub(super) fn indexes_match_records(state: &State) -> Result<(), Violation> {
         file.holds().iter().for_each(|hold| index.add_hold(key, hold));
         file.parked().iter().for_each(|parked| index.add_parked(key, parked));
         index.add_file(key);
-        file.handles().for_each(|(open, handle)| index.add_handle(key, open, handle));
+        file.handles().for_each(|(open, handle)| index.change_handle(key, open, None, Some(handle)));
         file.locks().into_iter().flat_map(Locks::iter).for_each(|lock| index.add_lock(key, lock));
         index.add_deletion(file);
         index.owners.count(file);

@@ -32,6 +32,13 @@ pub(crate) enum StrandedStage {
     Lost,
 }
 
+impl Stranded {
+    /// The open with its rights again, unless it is lost.
+    pub(crate) fn protected(self) -> Stranded {
+        if self.stage == StrandedStage::Lost { self } else { Stranded { stage: StrandedStage::Protected, ..self } }
+    }
+}
+
 impl StrandedStage {
     pub(crate) fn gives_way(self) -> bool {
         matches!(self, StrandedStage::Yielding | StrandedStage::Lost)

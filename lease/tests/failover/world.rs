@@ -20,8 +20,8 @@ const STEP: u64 = 100;
 /// The longest wait for a client that is away: the break timeout of a persistent open, and a
 /// margin.
 const WAIT_MAX: u64 = 200_000;
-/// The longest wait while every client is connected, for one break timeout and for reclaims.
-const WAIT_AMONG_CONNECTED_MAX: u64 = 45_000;
+/// The longest wait while every client is connected. It is shorter than a break timeout.
+const WAIT_AMONG_CONNECTED_MAX: u64 = 25_000;
 
 pub(crate) type Answer = Result<Outcome, Rejection>;
 

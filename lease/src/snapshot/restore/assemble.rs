@@ -58,7 +58,7 @@ fn add_files(threads: usize, built: Vec<Built>, index: &mut Index) -> Result<Tab
             index.adrift_of_client.insert((client, open));
         }
         for (file, open, handle) in &handles {
-            index.add_handle(file, *open, handle);
+            index.change_handle(file, *open, None, Some(handle));
         }
         index.deleting += deleting;
         index.locks_count += locks;

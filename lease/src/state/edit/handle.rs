@@ -9,9 +9,13 @@ use crate::state::{Handle, Keyed, Locks};
 impl FileEdit<'_> {
     /// Sets what is kept beside an open.
     pub(crate) fn put_handle(&mut self, open: OpenId, handle: Handle) {
-        self.remove_handle(open);
-        self.digest.add(&RecordOf::Handle(self.file.key(), open, &handle));
-        self.index.add_handle(self.file.key(), open, &handle);
+        let file = self.file.key();
+        let before = self.file.handle(open);
+        if let Some(before) = before {
+            self.digest.subtract(&RecordOf::Handle(file, open, before));
+        }
+        self.digest.add(&RecordOf::Handle(file, open, &handle));
+        self.index.change_handle(file, open, before, Some(&handle));
         self.file.put_handle(open, handle);
     }
 
@@ -28,7 +32,7 @@ impl FileEdit<'_> {
     pub(super) fn remove_handle(&mut self, open: OpenId) {
         if let Some(handle) = self.file.remove_handle(open) {
             self.digest.subtract(&RecordOf::Handle(self.file.key(), open, &handle));
-            self.index.remove_handle(open, &handle);
+            self.index.change_handle(self.file.key(), open, Some(&handle), None);
         }
     }
 
