@@ -307,3 +307,23 @@ fn a_break_comes_again_with_a_new_epoch_if_linux_has_ignored_it() {
         "{effects:?}"
     );
 }
+
+#[test]
+fn a_break_that_fails_just_before_the_handover_takes_no_lock() {
+    let mut linux = Linux::new(Caching::RH);
+    assert_eq!(linux.world.outcome(1, lock(linux.session, linux.open)), Ok(Outcome::Locked));
+    let session = linux.world.session(2, 2, 99);
+    let effects = linux.world.ask(2, Command::Open(Open { share: Share(0), ..open(session) }));
+    let Some(Effect::Break(notice)) = effects.into_iter().find(|effect| matches!(effect, Effect::Break(_))) else {
+        panic!("no break")
+    };
+    let failed = Command::Undeliverable {
+        connection: notice.to.connection,
+        client: notice.client,
+        key: notice.key,
+        generation: notice.generation,
+    };
+    assert_eq!(answers(&linux.world.ask(1, failed)), [Ok(Outcome::Noted)]);
+    linux.fail_over();
+    assert_eq!(linux.lock(), Err(Rejection::LockNotGranted));
+}
