@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use identity::Token;
-use lease::{CreateGuid, Delegation, FileKey, Limit, NfsRequest, OpenId, Rejection, SessionId};
+use lease::{CreateGuid, Delegation, FileKey, Limit, NfsRequest, OpenId, Rejection, RequestKey, SessionId};
 use storage::{NoRoom, SmbPath};
 use tenure_sdk::PendingRequest;
 use tokio::time::timeout;
@@ -127,6 +127,17 @@ pub trait Waiter: Debug + Send + Sync {
     fn nfs_request(&self) -> Option<NfsRequest> {
         None
     }
+
+    /// The key under which the table is to keep the outcome of this rename, link or removal.
+    #[doc(hidden)]
+    fn request_key(&self) -> Option<RequestKey> {
+        None
+    }
+
+    /// The service sends that key to the table. The front end has to end the record once the client
+    /// has the reply.
+    #[doc(hidden)]
+    fn note_key_sent(&mut self) {}
 
     /// The delegation that the client wants beside its lasting open, and the name for the delegation's own open.
     #[doc(hidden)]

@@ -211,6 +211,9 @@ impl Share {
             {
                 return Ok(ControlFlow::Break(created));
             } else {
+                if wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) {
+                    caller.note_deletion(self, &target.handle)?;
+                }
                 ask::ask(caller, self, wanted, &target).await?
             };
             // `settle` catches a file that has moved, but skips new files. An early overwrite needs
@@ -225,7 +228,7 @@ impl Share {
             Ok(ControlFlow::Break(created)) => return Ok(Some(created)),
             Ok(ControlFlow::Continue(asked)) => asked,
             Err(error) => {
-                target.take_back(caller, self).await;
+                target.give_up(caller, self, wanted, error).await;
                 return Err(error);
             }
         };
@@ -308,7 +311,7 @@ async fn settle(
         Ok(None) => return Box::pin(withdraw(caller, open)).await.map(|()| None),
         Err(error) => {
             Box::pin(withdraw(caller, open)).await.ok();
-            target.take_back(caller, share).await;
+            target.give_up(caller, share, wanted, error).await;
             return Err(error);
         }
     };

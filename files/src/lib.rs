@@ -22,6 +22,7 @@ mod error;
 mod extended;
 mod names;
 mod notify;
+mod once;
 mod open;
 pub mod posix;
 mod rate;
@@ -36,6 +37,7 @@ mod shares;
 mod special;
 mod terms;
 mod traffic;
+mod unfinished;
 mod unstored;
 
 pub use self::terms::*;

@@ -189,7 +189,7 @@ impl Share {
         self.change_names(caller, by, intent, Box::new(replace)).await
     }
 
-    fn intent(&self, entry: &Entry, link: &Link, change: NameChange) -> Intent {
+    pub(crate) fn intent(&self, entry: &Entry, link: &Link, change: NameChange) -> Intent {
         let named = entry.named();
         let file = FileKey { volume: self.volume.id(), file: named.id(), stream: None };
         let path = if let Entry::File(handle) = entry { handle.table_path() } else { link.path.to_string().into() };

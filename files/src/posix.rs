@@ -338,7 +338,7 @@ impl Inode {
             Err(FileError::NotFound) => Ok(folder.child(token, &name)?.recorded()?),
             found => Ok(found?),
         };
-        self.run(caller, Cost::Short, look_up).await
+        self.find_finished(caller, look_up).await
     }
 
     /// The folder above this one. None for the top of the share.

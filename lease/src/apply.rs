@@ -47,6 +47,7 @@ mod reclaim;
 mod reconnect;
 mod release;
 mod repeated_lock;
+mod repeats;
 mod replay;
 mod request;
 mod resume;

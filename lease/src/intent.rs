@@ -3,18 +3,20 @@
 //! A server names the change before it makes it. The table breaks the caching that is in the way, and then holds the files and folders until the server
 //! settles the intent. An intent whose incarnation ends is in doubt, until another server has looked at the storage.
 
+mod key;
 mod record;
 
 use std::fmt;
 use std::sync::Arc;
 
+pub use key::{EarlierTry, RepeatCommand, RequestKey};
 pub(crate) use record::IntentRecord;
 
 use crate::command::{Command, Entry, ForeignAccess, Operation, Request};
 use crate::custody::{EarlyCommand, Folder};
 use crate::failover::FailoverCommand;
 use crate::id::{FileId, FileKey, OpenId, Sequence, SessionId};
-use crate::levels::{DELEGATIONS_SINCE, FIRM_CUSTODY_SINCE, INTENTS_SINCE, STRANDED_OPENS_SINCE};
+use crate::levels::{DELEGATIONS_SINCE, FIRM_CUSTODY_SINCE, INTENTS_SINCE, REQUEST_KEYS_SINCE, STRANDED_OPENS_SINCE};
 use crate::nfs::{NfsCommand, NfsRequest};
 use crate::time::LogTime;
 
@@ -77,6 +79,9 @@ pub enum IntentCommand {
         /// The open.
         open: OpenId,
     },
+    /// A request about a change that its client may repeat, from rule level 27.
+    #[doc(hidden)]
+    Repeat(RepeatCommand),
 }
 
 /// A change of one name of one file or folder.
@@ -97,6 +102,9 @@ pub struct Intent {
     pub change: NameChange,
     /// The NFS request that asks, from rule level 18. The table remembers the change for it, and spares its client's delegation.
     pub asked_by: Option<NfsRequest>,
+    /// The key under which the table keeps the outcome for a repeat, from rule level 27.
+    #[doc(hidden)]
+    pub key: Option<RequestKey>,
 }
 
 /// The kinds of changes of names.
@@ -146,6 +154,7 @@ impl Action {
         match self {
             Action::Command(command) => command.rule_level(),
             Action::Intent(IntentCommand::Intend(intent)) => intent.rule_level(),
+            Action::Intent(IntentCommand::Repeat(_)) => REQUEST_KEYS_SINCE,
             Action::Intent(_) => INTENTS_SINCE,
             Action::Nfs(_) => DELEGATIONS_SINCE,
             Action::Early(EarlyCommand::BorrowForClient { .. }) | Action::Failover(_) => STRANDED_OPENS_SINCE,
@@ -206,7 +215,7 @@ impl NewName {
 impl Intent {
     /// A change of a file by a client without an open.
     pub fn new(file: FileKey, path: Arc<str>, folder: FileId, change: NameChange) -> Intent {
-        Intent { file, is_folder: false, path, folder, through: None, change, asked_by: None }
+        Intent { file, is_folder: false, path, folder, through: None, change, asked_by: None, key: None }
     }
 
     /// The intent to make files in a folder.
@@ -232,8 +241,27 @@ impl Intent {
         Intent { asked_by, ..self }
     }
 
+    /// Gives it the key of its request, if that has one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_key(self, key: Option<RequestKey>) -> Intent {
+        Intent { key, ..self }
+    }
+
+    /// True if the table keeps the outcome for a client that repeats its request.
+    #[doc(hidden)]
+    pub fn may_be_repeated(&self) -> bool {
+        self.asked_by.is_some() || self.key.is_some()
+    }
+
     pub(crate) fn rule_level(&self) -> u32 {
-        if self.asked_by.is_some() || self.change == NameChange::Make { DELEGATIONS_SINCE } else { INTENTS_SINCE }
+        if self.key.is_some() {
+            REQUEST_KEYS_SINCE
+        } else if self.asked_by.is_some() || self.change == NameChange::Make {
+            DELEGATIONS_SINCE
+        } else {
+            INTENTS_SINCE
+        }
     }
 
     /// True if it announces new entries, and so holds nothing.
@@ -304,6 +332,7 @@ impl fmt::Display for Action {
             Action::Nfs(command) => command.fmt(f),
             Action::Early(command) => command.fmt(f),
             Action::Failover(command) => command.fmt(f),
+            Action::Intent(IntentCommand::Repeat(command)) => command.fmt(f),
             Action::Intent(IntentCommand::Accept) => f.write_str("accept intents"),
             Action::Intent(IntentCommand::Intend(intent)) => write!(f, "intend to {intent}"),
             Action::Intent(IntentCommand::Settle { intent, settlement }) => write!(f, "settle {intent} as {settlement:?}"),

@@ -52,10 +52,12 @@ pub use id::{
 };
 pub use intent::{Action, ActionEntry, Intent, IntentCommand, NameChange, NewName, Settlement};
 #[doc(hidden)]
+pub use intent::{EarlierTry, RepeatCommand, RequestKey};
+#[doc(hidden)]
 pub use levels::{
     BUNDLES_SINCE, DISABLED_USERS_SINCE, EXPORT_RULES_SINCE, FIRM_CUSTODY_SINCE, MANAGEMENT_SINCE, MEMBERSHIP_SINCE, MODES_SINCE,
-    NFS_KERBEROS_SINCE, OUTAGES_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, SIGNALS_SINCE, STORED_IDS_SINCE,
-    STRANDED_OPENS_SINCE, TABLE_BUDGET_SINCE, UNIX_FILES_SINCE,
+    NFS_KERBEROS_SINCE, OUTAGES_SINCE, PROMISES_BESIDE_CUSTODY_SINCE, QUOTAS_SINCE, REQUEST_KEYS_SINCE, SIGNALS_SINCE,
+    STORED_IDS_SINCE, STRANDED_OPENS_SINCE, TABLE_BUDGET_SINCE, UNFINISHED_FILES_SINCE, UNIX_FILES_SINCE,
 };
 pub use levels::{
     CATALOG_SINCE, CUSTODY_SINCE, DELEGATIONS_SINCE, FAILOVER_SINCE, FENCING_SINCE, FREE_USE_SINCE, INTENTS_SINCE, LASTING_SINCE,
@@ -68,6 +70,8 @@ pub use outcome::{CreateAction, Durable, Grant, GrantV2, Limit, OpenedAs, Outcom
 pub use promise::{Promises, Subject};
 pub use range::{ByteRange, Lock, LockOwner, LockSequence, RangeLock, Unlock};
 pub use settings::{Settings, ShareSettings};
+#[doc(hidden)]
+pub use state::LostMaker;
 #[doc(hidden)]
 pub use state::left_writes::LeftWrites;
 #[doc(hidden)]

@@ -34,6 +34,7 @@ mod parked;
 mod period;
 mod promise;
 mod query;
+mod repeats;
 mod seed;
 mod server;
 mod shards;
@@ -74,8 +75,8 @@ pub(crate) use handles::{Handle, Survival, Untold};
 pub use hold::NoSuchBreak;
 pub(crate) use hold::{Breaking, Hold, HoldId, HoldV2, LeaseId, News, Notice, Own, Reason, Standing};
 pub(crate) use index::{Deadline, GROUPS as LEASE_GROUPS, Index, Leases, directory};
-pub use intents::IntentCounts;
 pub(crate) use intents::{Granted, Phase, Role};
+pub use intents::{IntentCounts, LostMaker};
 pub use lasting::LastingOpen;
 #[cfg(test)]
 pub(crate) use list::List;

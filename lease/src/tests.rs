@@ -26,6 +26,7 @@ mod older_rules;
 mod opened_as;
 mod opens;
 mod remembered;
+mod repeats;
 mod requests;
 mod seed;
 mod shortcuts;

@@ -25,7 +25,7 @@ use std::time::{Duration, Instant};
 use files::budget::{Kept, Memory};
 use files::{Caller, Departure, waits};
 use identity::Token;
-use lease::NfsRequest;
+use lease::{NfsRequest, RequestKey};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::data::FILE_SYNC;
@@ -152,6 +152,7 @@ impl Compound {
                         self.out.splice(HEAD_BYTES.., reply);
                         return Status::OK;
                     }
+                    Err(Status::BADSESSION) => Err(Box::pin(self.refuse_lost_session(request)).await),
                     turn => turn.map(|turn| is_uncached = turn != Turn::New),
                 },
                 Ok(operation) => {
@@ -217,6 +218,16 @@ impl Compound {
         Ok(turn)
     }
 
+    /// The status for a request in an unknown session. The request proves that its client has got no
+    /// reply from its former node, so the table has to note that before the client makes a new
+    /// session.
+    async fn refuse_lost_session(&self, request: Sequence) -> Status {
+        match self.life.service.claim_request(repeats::slot_of(request)).await {
+            Ok(()) => Status::BADSESSION,
+            Err(_) => Status::DELAY,
+        }
+    }
+
     /// Finds a session. Its id is random, so a new connection that knows it is the client's.
     /// A Kerberos client has to prove that too.
     fn session_named(&self, id: &SessionId) -> Result<Arc<Session>> {
@@ -254,6 +265,7 @@ impl Compound {
         let charged = request.map(|_| client.machine.charge(Kept::NfsChange)).transpose()?;
         self.wish = export.as_ref().and_then(|export| self.begin_wish(&operation, &export.share));
         let (mut waiter, allowed) = (self.waiter_for(&client, request), self.check_sender(op, &operation));
+        waiter.key = self.key_of(op, request);
         let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
         let mut done = match operation {
             Operation::Sequence(_) => Err(Status::SEQUENCE_POS),
@@ -288,6 +300,11 @@ impl Compound {
         if export.as_ref().is_some_and(|export| is_of_fence(&export.share)) {
             done = Err(Status::DELAY);
             request.inspect(|request| client.repeats.lock().note_interrupted(*request, &client.machine));
+            if let Some(key) = waiter.key
+                && let Err(error) = self.life.service.claim_request(key.slot).await
+            {
+                tracing::debug!(%error, "cannot tell the table that a client will repeat a change which a fence has interrupted");
+            }
         }
         done = done.map_err(|status| status.with_cause(waiter.no_room));
         let status = done.err().unwrap_or(Status::OK);
@@ -309,7 +326,12 @@ impl Compound {
         let departure = Departure { of_address: peer.hurry.clone(), of_client: client.has_left.clone() };
         let (audited, no_room, needs_new_session) = Default::default();
         let (client, credential) = (Arc::clone(client), Arc::clone(&self.credential));
-        Patience { peer, cancel, departure, audited, no_room, client, credential, request, wish, needs_new_session }
+        Patience { peer, cancel, departure, audited, no_room, client, credential, request, key: None, wish, needs_new_session }
+    }
+
+    fn key_of(&self, op: Op, request: Option<NfsRequest>) -> Option<RequestKey> {
+        let (_, sent_as) = self.session.as_ref()?;
+        if self.life.service.has_request_keys() { repeats::key_of(op, request?, *sent_as) } else { None }
     }
 
     /// The name under which the table is to remember an operation. Notes whether another node has begun or made its change.

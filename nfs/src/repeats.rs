@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use files::budget::{Charged, Client, Kept};
-use lease::NfsRequest;
-use xxhash_rust::xxh3::Xxh3;
+use lease::{NfsRequest, RequestKey};
+use xxhash_rust::xxh3::{Xxh3, xxh3_64_with_seed};
 
 use crate::client::ClientId;
 use crate::credential::Credential;
@@ -53,6 +53,19 @@ pub(crate) fn request_of(
         hash.update(part);
     }
     Some(NfsRequest::new(client.in_table(), sender.tied_to_user(hash.digest())))
+}
+
+/// The number under which the table finds the changes of a compound. A client that has got no reply
+/// sends the compound again with the same session, slot and sequence number (RFC 8881, 2.10.6.2).
+pub(crate) fn slot_of(sent_as: Sequence) -> u64 {
+    xxh3_64_with_seed(&sent_as.session, u64::from(sent_as.slot) << u32::BITS | u64::from(sent_as.number))
+}
+
+/// The key of an operation whose repeat must not touch a name. A creation has none, because its
+/// repeat finds the entry of the first try.
+pub(crate) fn key_of(op: Op, request: NfsRequest, sent_as: Sequence) -> Option<RequestKey> {
+    let key = RequestKey { client: request.client.guid(), hash: request.hash, slot: slot_of(sent_as), session: None };
+    matches!(op, Op::Link | Op::Remove | Op::Rename).then_some(key)
 }
 
 /// The changes of one client at this node.

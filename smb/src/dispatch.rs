@@ -186,6 +186,9 @@ async fn answer(context: &mut Context, message: &[u8]) -> Vec<u8> {
         }
         context.record(&share, answered.unwrap_or_else(|status| status), (begun.elapsed(), waits));
     }
+    if context.is_last() && context.has_records() {
+        Box::pin(context.finish_records()).await;
+    }
     context.respond(answered, out)
 }
 

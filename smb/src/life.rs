@@ -36,6 +36,8 @@ pub(crate) struct Life {
     pub(crate) refusals: Arc<Refusals>,
     connections: Mutex<BTreeMap<ConnectionId, Arc<Connection>>>,
     sessions: Mutex<sessions::Sessions>,
+    /// The ended sessions whose handover the table has not confirmed, with their first connections.
+    handovers: Mutex<BTreeMap<SessionId, ConnectionId>>,
     /// The break of each lease that was last told from here, to be named by its acknowledgement.
     told: Mutex<BTreeMap<(ClientGuid, LeaseKey), Generation>>,
     unacknowledged: channels::Unacknowledged,
@@ -59,6 +61,7 @@ impl Life {
             refusals,
             connections,
             sessions,
+            handovers: Mutex::default(),
             told,
             unacknowledged,
             opening,
@@ -116,7 +119,12 @@ impl Life {
     /// on them: with one of those all of them end, wherever else they are bound to.
     pub(crate) async fn lose_connection(self: &Arc<Self>, id: ConnectionId) {
         let connection = self.connections.lock().remove(&id);
+        let is_handed_over = connection.as_ref().is_some_and(|connection| connection.is_handed_over());
         let (homes, lost) = self.sessions().lose_connection(id);
+        let handovers: Vec<_> = lost.iter().map(|session| (session.id, session.home)).collect();
+        if is_handed_over {
+            self.handovers.lock().extend(handovers.iter().copied());
+        }
         for session in &lost {
             forget_session(session);
             session.take_opens();
@@ -130,7 +138,6 @@ impl Life {
         for session in lost {
             self.forget_gone(session.client);
         }
-        let is_handed_over = connection.is_some_and(|connection| connection.is_handed_over());
         for home in homes {
             if is_handed_over {
                 self.service.hand_over(home).await;
@@ -138,7 +145,19 @@ impl Life {
                 self.service.disconnect(home).await;
             }
         }
+        for (session, _) in handovers {
+            self.handovers.lock().remove(&session);
+        }
         self.tell_again(id);
+    }
+
+    /// Finishes the handover of a session that a logon is about to replace. The table would take a
+    /// replacement on the same node for the client's own doing, and close some of the opens.
+    pub(crate) async fn finish_handover(&self, previous: SessionId) {
+        let home = self.handovers.lock().get(&previous).copied();
+        if let Some(home) = home {
+            self.service.hand_over_now(home).await;
+        }
     }
 
     /// Drops every connection of every client.

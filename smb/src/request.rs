@@ -1,6 +1,7 @@
 //! One request: its session, tree connect and open, and what its response needs to know (MS-SMB2 3.3.5.2).
 
 mod find;
+mod once;
 mod outage;
 mod reply;
 mod share;
@@ -11,7 +12,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use files::{Audited, Caller, Purpose, Waiter as _};
-use lease::{LeaseKey, OpenId, Seal};
+use lease::{LeaseKey, OpenId, RequestKey, Seal};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::find::{check_signature, sealing_session, session_of};
@@ -74,6 +75,8 @@ struct Related {
     failed: Option<NtStatus>,
     /// An earlier try has made the change that the compound asks for.
     is_done: bool,
+    /// The key of that change.
+    key: Option<RequestKey>,
 }
 
 impl Context {

@@ -3,6 +3,7 @@
 mod borrowed;
 mod creates;
 mod repeat_window;
+mod slots;
 mod usage;
 
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 use self::borrowed::BorrowedOpens;
 use self::creates::RunningCreates;
 use self::repeat_window::RepeatWindow;
+use self::slots::Slots;
 pub(crate) use self::usage::Usage;
 use crate::connection::Connection;
 use crate::crypto::{Cipher, Opener, Sealer, Signer, SigningAlgorithm};
@@ -69,6 +71,7 @@ pub(crate) struct Session {
     opens: Mutex<BTreeMap<OpenId, Arc<Open>>>,
     pub(crate) running_creates: RunningCreates,
     pub(crate) borrowed_opens: BorrowedOpens,
+    pub(crate) slots: Slots,
     /// Nothing is opened in it any more.
     ended: AtomicBool,
     _charged: Vec<Charged>,
@@ -180,6 +183,7 @@ impl Session {
             opens: Mutex::default(),
             running_creates: RunningCreates::default(),
             borrowed_opens: BorrowedOpens::default(),
+            slots: Slots::default(),
             ended: AtomicBool::new(false),
             _charged: charged,
         }

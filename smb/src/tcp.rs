@@ -28,6 +28,10 @@ const PROBES: u32 = 5;
 const LOOK_EVERY: Duration = Duration::from_secs(3);
 /// The shortest such interval, for a short `stall_max`.
 const LOOK_EVERY_MIN: Duration = Duration::from_millis(250);
+/// The shortest pause between two looks for the delivery of a reply.
+const DELIVERY_CHECKED_EVERY: Duration = Duration::from_millis(250);
+/// A look reads all sockets of the host, so the pause is at least so many times as long as a look.
+const PAUSE_PER_LOOK: u32 = 40;
 /// As many attempts without an answer are no accident.
 const UNANSWERED_MIN: u32 = 2;
 
@@ -118,10 +122,31 @@ impl Sender {
         Ok(count)
     }
 
+    /// The bytes that the host has taken since the connection began.
+    pub(crate) fn bytes_sent(&self) -> u64 {
+        self.sent().bytes
+    }
+
+    /// The time to wait before the next call of [`unacknowledged_since`](Sender::unacknowledged_since).
+    pub(crate) async fn pause_between_looks(&self) -> Duration {
+        let took = self.queues.told.lock().await.as_ref().map_or(Duration::ZERO, |sample| sample.took);
+        (took * PAUSE_PER_LOOK).clamp(DELIVERY_CHECKED_EVERY, LOOK_EVERY)
+    }
+
+    /// The bytes that the client's machine has not acknowledged, at some time since this `moment`.
+    /// None if the host does not say.
+    pub(crate) async fn unacknowledged_since(&self, moment: Instant) -> Option<u64> {
+        self.queues.since(self.inode(), moment).await.map(|(_, queue)| queue.bytes)
+    }
+
+    fn inode(&self) -> u64 {
+        rustix::fs::fstat(self.stream()).map_or(0, |stat| stat.st_ino)
+    }
+
     /// Looks after what is on its way. Ends when the client has taken nothing of it for as long as that may be.
     pub(crate) async fn until_stalled(&self) {
         let every = (self.limits.stall_max / 4).clamp(LOOK_EVERY_MIN, LOOK_EVERY);
-        let inode = rustix::fs::fstat(self.stream()).map_or(0, |stat| stat.st_ino);
+        let inode = self.inode();
         loop {
             self.begun.notified().await;
             let (mut taken, mut since) = (0, Instant::now());
@@ -180,6 +205,8 @@ pub(crate) struct SendQueues {
 struct QueueSample {
     /// When the host was asked.
     at: Instant,
+    /// The time that the host took to answer.
+    took: Duration,
     queues: Arc<BTreeMap<u64, SendQueue>>,
 }
 
@@ -196,11 +223,17 @@ impl SendQueues {
     /// The send queue of this socket, and when the host was asked, which was at most so long ago: it is asked once for all who want to know. None if it does
     /// not say.
     async fn of(&self, inode: u64, within: Duration) -> Option<(Instant, SendQueue)> {
+        let now = Instant::now();
+        self.since(inode, now.checked_sub(within).unwrap_or(now)).await
+    }
+
+    /// Like [`of`](SendQueues::of), with the earliest time at which the host may have been asked.
+    async fn since(&self, inode: u64, moment: Instant) -> Option<(Instant, SendQueue)> {
         let mut told = self.told.lock().await;
-        if told.as_ref().is_none_or(|told| told.at.elapsed() > within) {
+        if told.as_ref().is_none_or(|told| told.at < moment) {
             let at = Instant::now();
             let queues = tokio::task::spawn_blocking(ask).await.ok()?;
-            *told = Some(QueueSample { at, queues: Arc::new(queues) });
+            *told = Some(QueueSample { at, took: at.elapsed(), queues: Arc::new(queues) });
         }
         told.as_ref().and_then(|told| Some((told.at, *told.queues.get(&inode)?)))
     }

@@ -105,8 +105,8 @@ class Nfs(Connection):
     groups: tuple[int, ...] = ()
     verifier = bytes(8)
 
-    def __init__(self, uid: int, host: str = "127.0.0.1", source: str = "", name: str = "", reclaims: bool = False) -> None:
-        super().__init__(host, 2049, source)
+    def __init__(self, uid: int, host: str = "127.0.0.1", source: str = "", name: str = "", reclaims: bool = False, port: int = 2049) -> None:
+        super().__init__(host, port, source)
         self.uid, self.sequences, self.session, self.results = uid, [0] * SLOTS, b"", 0
         self.name = name or uuid.uuid4().hex
         self.exchange_id()

@@ -99,8 +99,20 @@ def unix_user(uid: int) -> bytes:
     return struct.pack("<BB5xBII", 1, 2, 22, 1, uid)
 
 
+def descriptor(*entries: tuple[bytes, int], control: int = 0x8004) -> bytes:
+    """A security descriptor with only a DACL. Each entry has a SID and its rights."""
+    aces = b"".join(struct.pack("<BBHI", 0, 3 * (mask == ALL), 8 + len(sid), mask) + sid for sid, mask in entries)
+    return struct.pack("<BxH12xIBxHH2x", 1, control, 20, 2, 8 + len(aces), len(entries)) + aces
+
+
 def version(seconds: int) -> dict[bytes, bytes]:
     return {b"TWrp": struct.pack("<Q", (seconds + 11644473600) * 10**7)}
+
+
+def successful(response: bytes) -> bytes:
+    if (status := struct.unpack_from("<I", response, 8)[0]) not in (0, MORE_PROCESSING):
+        raise Refused(STATUS.get(status) or hex(status))
+    return response
 
 
 class Smb(Connection):
@@ -119,11 +131,14 @@ class Smb(Connection):
         self.answers: dict[int, bytes] = {}
         self.breaks: list[bytes] = []
         self.socket.settimeout(PATIENCE if previous is None else 6)
-        negotiated = self.call(NEGOTIATE, struct.pack("<HHHHI16s8xH", 36, 1, 1, 0, 0x36 | offers, self.guid, self.dialect))
+        negotiated = self.call(NEGOTIATE, self.negotiation(0x36 | offers))
         self.capabilities: int = struct.unpack_from("<I", negotiated, 88)[0]
         self.log_on(user, previous or 0)
         self.connect(share)
         self.socket.settimeout(PATIENCE)
+
+    def negotiation(self, capabilities: int) -> bytes:
+        return struct.pack("<HHHHI16s8xH", 36, 1, 1, 0, capabilities, self.guid, self.dialect)
 
     def header(self, command: int, charge: int = 1, flags: int = 0, following: int = 0) -> bytes:
         """`following` is the distance to the next request of a compound."""
@@ -132,8 +147,27 @@ class Smb(Connection):
 
     def send(self, command: int, body: bytes, charge: int = 1, flags: int = 0) -> int:
         """Returns the message id."""
-        self.socket.sendall(struct.pack(">I", 64 + len(body)) + self.header(command, charge, flags) + body)
+        self.transmit([self.header(command, charge, flags) + body])
         return self.number - charge
+
+    def transmit(self, requests: list[bytes]) -> None:
+        frame = b"".join(requests)
+        self.socket.sendall(struct.pack(">I", len(frame)) + frame)
+
+    def compound(self, requests: list[tuple[int, bytes]], flags: int = 0) -> bytes:
+        """Sends related requests, each a command with its body. Returns the first response, or raises the first refusal."""
+        first = self.number
+        messages = []
+        for place, (command, body) in enumerate(requests, 1):
+            padded = body + bytes(-len(body) % 8)
+            following = (64 + len(padded)) * (place < len(requests))
+            messages.append(self.header(command, 1, flags | RELATED * (place > 1), following) + padded)
+        self.transmit(messages)
+        numbers = range(first, self.number)
+        while any(number not in self.answers for number in numbers):
+            self.take_message()
+        answers = [self.answers.pop(number) for number in numbers]
+        return [successful(answer) for answer in answers][0]
 
     def take_message(self) -> None:
         message = self.message()
@@ -149,10 +183,7 @@ class Smb(Connection):
         """The final response with this message id, or the next one."""
         while not (self.answers if number is None else number in self.answers):
             self.take_message()
-        answer = self.answers.pop(next(iter(self.answers)) if number is None else number)
-        if (status := struct.unpack_from("<I", answer, 8)[0]) not in (0, MORE_PROCESSING):
-            raise Refused(STATUS.get(status) or hex(status))
-        return answer
+        return successful(self.answers.pop(next(iter(self.answers)) if number is None else number))
 
     def next_break(self) -> bytes:
         while not self.breaks:
@@ -169,6 +200,7 @@ class Smb(Connection):
             token = logon.step(challenge) or b"" if user else anonymous
             answer = self.call(SESSION_SETUP, struct.pack("<HBBIIHHQ", 25, 0, 1, 0, 0, 88, len(token), previous) + token)
             self.session, challenge = struct.unpack_from("<Q", answer, 40)[0], answer[72:]
+        self.session_key: bytes = logon.session_key if user else b""
 
     def connect(self, share: str) -> None:
         path = wide(f"//nas/{share}")
@@ -246,18 +278,11 @@ class Smb(Connection):
         requests = [(CREATE, create_request(old, (MAY_DELETE, SHARE_ALL, OPEN, 0 if new else DELETE_ON_CLOSE), {}))]
         requests += [(SET, setting(SAME_FILE, RENAME, new_name(new, True)))] if new else []
         requests.append((CLOSE, struct.pack("<HH4x", 24, 0) + SAME_FILE))
-        first, frame = self.number, b""
-        for number, (command, body) in enumerate(requests, 1):
-            padded = body + bytes(-len(body) % 8)
-            frame += self.header(command, 1, RELATED * (number > 1), (64 + len(padded)) * (number < len(requests))) + padded
-        self.socket.sendall(struct.pack(">I", len(frame)) + frame)
-        statuses = [outcome(self.receive, number) for number in range(first, self.number)]
-        return next((status for status in statuses if status != "OK"), "OK")
+        return outcome(self.compound, requests)
 
     def set_list(self, file: bytes, *entries: tuple[bytes, int]) -> None:
         """Each entry has a SID and its rights. A folder hands those with all rights down."""
-        aces = b"".join(struct.pack("<BBHI", 0, 3 * (mask == ALL), 8 + len(sid), mask) + sid for sid, mask in entries)
-        self.set(file, 0, struct.pack("<BxH12xIBxHH2x", 1, 0x8004, 20, 2, 8 + len(aces), len(entries)) + aces, kind=3)
+        self.set(file, 0, descriptor(*entries), kind=3)
 
     def control(self, file: bytes, code: int, data: bytes = b"") -> bytes:
         answer = self.call(IOCTL, struct.pack("<H2xI16sII12xII4x", 57, code, file, 120, len(data), 4096, 1) + (data or b"\0"))

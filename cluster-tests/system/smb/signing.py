@@ -6,21 +6,18 @@ import uuid
 from harness.host import equal
 from harness.kinds import administered
 from harness.raw import Connection
+from harness.raw_posix import PREAUTH, negotiate_context
 from harness.raw_smb import MULTI_CHANNEL
 
 CMAC, GMAC = 1, 2
-PREAUTH, SIGNING = 1, 8
-
-
-def context(kind: int, data: bytes) -> bytes:
-    return struct.pack("<HH4x", kind, len(data)) + data + bytes(-len(data) % 8)
+SIGNING = 8
 
 
 def negotiate(host: str, capabilities: int, algorithms: list[int]) -> tuple[int, bool]:
     """The algorithm that the server chooses, and whether it announces multichannel."""
     header = struct.pack("<4sH58x", b"\xfeSMB", 64)
     body = struct.pack("<HHH2xI16sIH2xH2x", 36, 1, 1, capabilities, uuid.uuid4().bytes, 104, 2, 0x311)
-    offers = context(PREAUTH, struct.pack("<HHH32x", 1, 32, 1)) + context(SIGNING, struct.pack(f"<{len(algorithms) + 1}H", len(algorithms), *algorithms))
+    offers = negotiate_context(PREAUTH, struct.pack("<HHH32x", 1, 32, 1)) + negotiate_context(SIGNING, struct.pack(f"<{len(algorithms) + 1}H", len(algorithms), *algorithms))
     connection = Connection(host, 445)
     connection.socket.sendall(struct.pack(">I", len(header + body + offers)) + header + body + offers)
     response = connection.message()

@@ -48,6 +48,10 @@ pub(super) async fn find(
                 step = |share, token, wanted, maker| make(share, token, wanted, maker).map(Found::Target);
             }
             Err(error) => return Err(error),
+            Ok((Found::Unfinished(handle), _)) => {
+                *maker.awaited_file.lock() = Some(handle.id());
+                Box::pin(share.await_finished(caller, handle)).await?;
+            }
             Ok((Found::Target(target), descriptors)) => return Ok((target, descriptors)),
             // A name that is about to go is no collision (MS-FSA 2.1.5.1, phase 6).
             Ok((Found::Taken(file), _)) if wanted.posix.is_none() && caller.service.deletes(&file).await == Some(true) => {
@@ -64,6 +68,8 @@ enum Found {
     Target(Option<Target>),
     /// The client wants a new file, and this one has the name.
     Taken(FileKey),
+    /// The file may still lack its owner and ACL.
+    Unfinished(Arc<Handle>),
 }
 
 fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<Found> {
@@ -76,9 +82,17 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
         if !maker.check_folder(handle.parent()) {
             return Err(ServiceError::Unavailable);
         }
+        if handle.looked_unfinished() && *maker.awaited_file.lock() != Some(handle.id()) {
+            return Ok(Found::Unfinished(Arc::new(handle.into_handle())));
+        }
         if wanted.replay && !share.is_read_only_for(token) && is_made_by(&handle, wanted, maker)? {
             // Its node was lost before the table knew of it.
-            let rights = rights::of_new(share, token, wanted, &handle)?;
+            let rights = if wanted.gets_mark() || wanted.persistent().is_some() {
+                rights::of_new(share, token, wanted, &handle)?
+            } else {
+                // The file keeps this CreateGuid for good, so its creator gets no extra rights.
+                rights::of_existing(share, token, wanted, &handle, &handle.stat()?)?
+            };
             return Ok(Found::Target(Some(Target::new(handle, rights, true, None))));
         }
         if wanted.disposition == CreateDisposition::Create && !has_verifier(&handle, wanted)? {
@@ -120,12 +134,19 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
     make(share, token, wanted, maker).map(Found::Target)
 }
 
+impl Wanted {
+    /// The CreateGuid that a new file gets, so that a replay finds the file to be its own.
+    fn guid_to_store(&self) -> Option<lease::CreateGuid> {
+        if self.disposition == CreateDisposition::Create && !self.is_of_nfs() { self.create_guid() } else { self.persistent() }
+    }
+}
+
 /// Whether this very request has made the file, and was not granted.
 fn is_made_by(handle: &Handle, wanted: &Wanted, maker: &Maker) -> storage::Result<bool> {
     if wanted.gets_mark() {
         return Ok(maker.adopted.get() == Some(&handle.id()));
     }
-    let Some(guid) = wanted.persistent().filter(|_| handle.stream_name().is_none()) else { return Ok(false) };
+    let Some(guid) = wanted.guid_to_store().filter(|_| handle.stream_name().is_none()) else { return Ok(false) };
     Ok(handle.extra(Extra::Maker)? == guid.to_bytes())
 }
 
@@ -171,7 +192,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<
             Err(error) => return Err(error.into()),
         }
     }
-    let guid = wanted.persistent().map(lease::CreateGuid::to_bytes).or(wanted.posix.and_then(|posix| posix.verifier));
+    let guid = wanted.guid_to_store().map(lease::CreateGuid::to_bytes).or(wanted.posix.and_then(|posix| posix.verifier));
     match share.volume.create_announced(path, NewEntry { maker: maker.mark.get().copied().or(guid), ..new }, &announce, permissions)
     {
         Ok(handle) => {

@@ -82,7 +82,8 @@ fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool, look: Option<&Firs
         extended::set(handle, wanted.extended.clone())?;
     }
     // What a directory takes is the host's to say, whatever is asked for (MS-FSA 2.1.5.1.1).
-    if let Some(bytes) = wanted.allocation.filter(|_| handle.kind() == Kind::File) {
+    // A replay may find data of other clients in its new file, which the allocation could cut off.
+    if let Some(bytes) = wanted.allocation.filter(|_| handle.kind() == Kind::File && (overwrite || stat.size == 0)) {
         handle.allocate(bytes)?;
     }
     Ok(Some(handle.stat()?))

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use lease::{Access, Operation, Share as ShareMode};
+use lease::{Access, ForeignAccess, Operation, Rejection, Share as ShareMode};
 use storage::{FirstLook, Handle, JustOpened, Kind, Stat};
 
+use super::Wanted;
 use super::rights::Rights;
 use crate::budget::Reader;
 use crate::caller::{Caller, SilentWaiter};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::notify::Event;
 use crate::open::Open;
 use crate::share::{Cost, Share};
@@ -51,10 +52,32 @@ impl Target {
         }
     }
 
+    /// Ends a request that has failed with this `error`. Its new file stays if the client gets no
+    /// answer, because the client's repeat may have got that file through another node.
+    pub(super) async fn give_up(self, caller: &Caller<'_>, share: &Arc<Share>, wanted: &Wanted, error: Error) {
+        let is_unanswered =
+            matches!(error, Error::Unavailable | Error::Rejected(Rejection::NoSuchSession)) || caller.waiter.has_gone();
+        let stays = is_unanswered && caller.service.has_request_keys() && !wanted.options.contains(CreateOptions::DELETE_ON_CLOSE);
+        if !stays {
+            return self.take_back(caller, share).await;
+        }
+        for handle in self.into_made() {
+            share.changes.tell(&[Event::added(&handle)]);
+            let access = ForeignAccess { file: handle.key(), parent: Some(handle.parent()), operation: Operation::SetAttributes };
+            // If the table cannot be told, this incarnation ends, and that breaks the same leases.
+            if let Err(error) = Box::pin(caller.service.table.foreign_access(&access)).await {
+                tracing::debug!(path = %handle.path(), %error, "cannot break the leases on the folder of a new file");
+            }
+        }
+    }
+
+    fn into_made(self) -> impl Iterator<Item = Arc<Handle>> {
+        self.made.then_some(self.handle).into_iter().chain(self.base)
+    }
+
     /// Takes back what was made for an open that came to nothing. The client's session may have ended, so the service uses its own.
     pub(super) async fn take_back(self, caller: &Caller<'_>, share: &Arc<Share>) {
-        let made = self.made.then_some(self.handle);
-        for handle in made.into_iter().chain(self.base) {
+        for handle in self.into_made() {
             let path = handle.path();
             // Boxed, so that requests that succeed do not carry its size.
             if let Err(error) = Box::pin(report_and_take_back(caller, share, handle)).await {

@@ -92,6 +92,8 @@ impl Share {
             Hold::Early(EarlyChange { service, open, until, done: false })
         } else if service.has_intents() {
             let file = intent.file.clone();
+            let intent = intent.with_key(caller.waiter.request_key());
+            caller.waiter.note_key_sent();
             let pending = service.table.begin_intent(Arc::new(intent))?;
             let request = pending.request();
             caller.answer_to(pending).await?;

@@ -38,6 +38,7 @@ impl Open {
             self.check_deletable(caller, even_read_only && self.access.contains(AccessMask::WRITE_ATTRIBUTES)).await?;
             self.share.prepare_deletion(caller, &self.handle).await?;
             caller.service.tell_looks_at(&self.key).await;
+            caller.note_deletion(&self.share, &self.handle)?;
         }
         self.ask(caller, &if delete { self.before_deletion() } else { Operation::Dispose { delete } }).await?;
         self.set_deleting(delete);

@@ -1,5 +1,7 @@
 //! Removes, links and renames entries, as POSIX does. An NFS client names a folder and a name, so a change never follows its file to another name.
 
+use std::sync::Arc;
+
 use identity::Token;
 use storage::{Attributes, Link, Relocation};
 use tenure_boxed::boxed;
@@ -22,9 +24,28 @@ impl Inode {
     #[boxed]
     pub async fn look_for(&self, caller: &mut Caller<'_>, name: &Name) -> Result<Option<Inode>> {
         let name = name.clone();
-        match self.run(caller, Cost::Short, move |folder, token| Ok(folder.child(token, &name)?)).await {
+        match self.find_finished(caller, move |folder, token| Ok(folder.child(token, &name)?)).await {
             Err(Error::File(FileError::NotFound)) => Ok(None),
             found => found.map(Some),
+        }
+    }
+
+    /// Runs a lookup in this folder. It waits and runs again if it finds an unfinished file.
+    pub(super) async fn find_finished(
+        &self,
+        caller: &mut Caller<'_>,
+        look_up: impl FnOnce(&Inode, &Token) -> Result<Inode> + Clone + Send + 'static,
+    ) -> Result<Inode> {
+        let mut awaited = None;
+        loop {
+            let found = self.run(caller, Cost::Short, look_up.clone()).await?;
+            match &found.entry {
+                Entry::File(handle) if handle.looked_unfinished() && awaited != Some(handle.id()) => {
+                    awaited = Some(handle.id());
+                    Box::pin(self.share.await_finished(caller, Arc::clone(handle))).await?;
+                }
+                Entry::File(_) | Entry::Special(_) => return Ok(found),
+            }
         }
     }
 

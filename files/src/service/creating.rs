@@ -27,7 +27,14 @@ const MAKER_AWAITED: (Duration, Duration) = (Duration::from_millis(500), Duratio
 
 /// The folders in which this incarnation makes files.
 #[derive(Debug, Default)]
-pub(super) struct Creating(Mutex<BTreeMap<Folder, Arc<Announced>>>);
+pub(super) struct Creating(Mutex<BTreeMap<FolderAtPath, Arc<Announced>>>);
+
+/// A renamed folder gets a new intent, because another node has to find it after this one is lost.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct FolderAtPath {
+    folder: Folder,
+    path: Arc<str>,
+}
 
 #[derive(Debug)]
 struct Announced {
@@ -53,6 +60,9 @@ pub(crate) struct Maker {
     pub(crate) mark: std::sync::OnceLock<[u8; 16]>,
     /// The entry that an earlier try of that creation has made.
     pub(crate) adopted: std::sync::OnceLock<FileId>,
+    /// The request has waited for this file, which looked unfinished. A user's sticky file never
+    /// changes, so the request waits only once.
+    pub(crate) awaited_file: Mutex<Option<FileId>>,
 }
 
 #[derive(Debug)]
@@ -92,6 +102,7 @@ impl Maker {
             may_have_made: AtomicBool::new(false),
             mark: std::sync::OnceLock::new(),
             adopted: std::sync::OnceLock::new(),
+            awaited_file: Mutex::default(),
         })
     }
 
@@ -140,10 +151,11 @@ impl Maker {
 impl Service {
     /// The intent to make files in a folder. The service asks for it if it has none.
     fn announced(self: &Arc<Self>, folder: Folder, path: &SmbPath) -> Arc<Announced> {
+        let folder = FolderAtPath { folder, path: path.parent().unwrap_or_default().to_string().into() };
         let mut folders = self.creating.0.lock();
-        let announced = folders.entry(folder).or_insert_with(|| {
+        let announced = folders.entry(folder.clone()).or_insert_with(|| {
             let (tell, answer) = watch::channel(None);
-            let intent = Intent::create_in(folder, path.parent().unwrap_or_default().to_string().into());
+            let intent = Intent::create_in(folder.folder, Arc::clone(&folder.path));
             // It is sent from this thread, so that it goes ahead of the request for the folder's lock.
             let pending = self.table.begin_intent(Arc::new(intent));
             let service = Arc::clone(self);
@@ -157,7 +169,7 @@ impl Service {
                     service.creating.0.lock().remove(&folder);
                 }
                 tell.send_replace(Some(standing.as_ref().map(drop).map_err(|error| *error)));
-                while standing.is_ok() && !service.end_if_idle(folder) {
+                while standing.is_ok() && !service.end_if_idle(&folder) {
                     tokio::time::sleep(KEPT_FOR / 4).await;
                 }
             });
@@ -166,12 +178,12 @@ impl Service {
         Arc::clone(announced)
     }
 
-    fn end_if_idle(&self, folder: Folder) -> bool {
+    fn end_if_idle(&self, folder: &FolderAtPath) -> bool {
         let mut folders = self.creating.0.lock();
         let is_idle = |known: &Arc<Announced>| Arc::strong_count(known) == 1 && known.used.lock().elapsed() >= KEPT_FOR;
-        let is_over = folders.get(&folder).is_none_or(is_idle) || !self.allows();
+        let is_over = folders.get(folder).is_none_or(is_idle) || !self.allows();
         if is_over {
-            folders.remove(&folder);
+            folders.remove(folder);
         }
         is_over
     }

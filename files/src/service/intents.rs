@@ -36,6 +36,14 @@ struct Doubt {
     has_lost_race: bool,
 }
 
+/// The doubts that one task resolves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct DoubtGroup {
+    volume: VolumeId,
+    /// The task has to read whole folders, which can take minutes.
+    needs_listing: bool,
+}
+
 impl Service {
     fn intent_counts(&self) -> Option<IntentCounts> {
         self.intent_counts.as_ref().map(|counts| *counts.borrow()).filter(|counts| counts.rule_level >= INTENTS_SINCE)
@@ -139,20 +147,21 @@ impl Service {
             .is_ok()
     }
 
-    /// Starts a task for each volume that has doubts, so that one that hangs delays no other.
-    async fn begin_resolving(self: &Arc<Self>, resolving: &mut BTreeMap<VolumeId, JoinHandle<()>>) {
+    /// Starts a task for each group of doubts, so that a slow group delays no other.
+    async fn begin_resolving(self: &Arc<Self>, resolving: &mut BTreeMap<DoubtGroup, JoinHandle<()>>) {
         resolving.retain(|_, task| !task.is_finished());
-        let by_volume = |state: &lease::State| {
-            let mut doubts: BTreeMap<VolumeId, Vec<Doubt>> = BTreeMap::new();
+        let by_group = |state: &lease::State| {
+            let mut doubts: BTreeMap<DoubtGroup, Vec<Doubt>> = BTreeMap::new();
             for (number, intent) in state.doubts() {
                 let doubt = Doubt { number, intent: Arc::clone(intent), has_lost_race: state.has_lost_race(intent) };
-                doubts.entry(intent.file.volume).or_default().push(doubt);
+                let group = DoubtGroup { volume: intent.file.volume, needs_listing: intent.change == NameChange::Create };
+                doubts.entry(group).or_default().push(doubt);
             }
             doubts
         };
         let Some(near) = &self.near else { return };
-        for (volume, doubts) in near.read(by_volume).await.map(|(_, doubts)| doubts).unwrap_or_default() {
-            if let Some(share) = self.shares.of_volume(volume).and_then(|slot| slot.served_now()) {
+        for (group, doubts) in near.read(by_group).await.map(|(_, doubts)| doubts).unwrap_or_default() {
+            if let Some(share) = self.shares.of_volume(group.volume).and_then(|slot| slot.served_now()) {
                 let service = Arc::clone(self);
                 let resolve = async move {
                     let work = service.resolve(Arc::clone(&share), doubts);
@@ -162,7 +171,7 @@ impl Service {
                         std::future::pending::<()>().await;
                     }
                 };
-                resolving.entry(volume).or_insert_with(|| tokio::spawn(resolve));
+                resolving.entry(group).or_insert_with(|| tokio::spawn(resolve));
             }
         }
     }
@@ -171,9 +180,10 @@ impl Service {
     async fn resolve(self: Arc<Self>, share: Arc<Share>, doubts: Vec<Doubt>) {
         share.changes.tell_lost();
         let mut told = Vec::new();
-        for Doubt { number, intent, has_lost_race } in doubts {
-            let (of_share, asked) = (Arc::clone(&share), Arc::clone(&intent));
-            match share.run(Cost::Long, move || Ok(!has_lost_race && is_done(&of_share, &asked)?)).await {
+        for doubt in doubts {
+            let Doubt { number, intent, .. } = &doubt;
+            let number = *number;
+            match self.look_at_storage(&share, &doubt).await {
                 Ok(done) => told.extend(self.table.begin_intent_command(&IntentCommand::Resolve { number, done })),
                 Err(error) => {
                     tracing::warn!(%intent, %error, "cannot find out whether a lost node has changed a name; trying again");
@@ -182,6 +192,24 @@ impl Service {
         }
         // A doubt that the table still has comes up again.
         futures::future::join_all(told.into_iter().map(tenure_sdk::PendingRequest::finish)).await;
+    }
+
+    /// True if the storage has the change. It removes the files that the lost node has not finished.
+    async fn look_at_storage(self: &Arc<Self>, share: &Arc<Share>, doubt: &Doubt) -> Result<bool> {
+        let intent = Arc::clone(&doubt.intent);
+        if intent.change == NameChange::Create && self.knows_unfinished_files() {
+            match self.open_known(share, &intent.file, vec![Arc::clone(&intent.path)]).await {
+                Err(NotFound) => {}
+                folder => self.remove_unfinished_in(share, folder?).await?,
+            }
+            return Ok(false);
+        }
+        let of_share = Arc::clone(share);
+        Ok(!doubt.has_lost_race && share.run(Cost::Long, move || is_done(&of_share, &intent)).await?)
+    }
+
+    fn knows_unfinished_files(&self) -> bool {
+        self.intent_counts().is_some_and(|counts| counts.rule_level >= lease::UNFINISHED_FILES_SINCE)
     }
 }
 
@@ -193,7 +221,8 @@ fn open_at(volume: &Volume, path: &str, file: &FileKey) -> storage::Result<Optio
     }
 }
 
-/// True if the storage has the change. The table keeps nothing of a removal or a link, unless an NFS client may repeat it.
+/// True if the storage has the change. The table keeps nothing of a removal or a link, unless its client may
+/// repeat it.
 fn is_done(share: &Share, intent: &Intent) -> storage::Result<bool> {
     let leads_to_it = |path: &str| match SmbPath::parse(path).and_then(|path| share.volume.open_exact(&path)) {
         Ok(found) => Ok(found.id() == intent.file.file),
@@ -203,7 +232,7 @@ fn is_done(share: &Share, intent: &Intent) -> storage::Result<bool> {
         Err(error) => Err(error),
     };
     match &intent.change {
-        _ if intent.asked_by.is_none() => is_renamed(share, intent),
+        _ if !intent.may_be_repeated() => is_renamed(share, intent),
         NameChange::Remove => Ok(!leads_to_it(&intent.path)?),
         NameChange::Link(name) => leads_to_it(&name.path),
         // The second test finds a special file.

@@ -38,14 +38,23 @@ impl Service {
             return self.disconnect(connection).await;
         }
         self.await_changes_of(connection).await;
-        if let Err(error) = self.table.call_failover(FailoverCommand::HandOver(connection)).await {
+        self.hand_over_now(connection).await;
+    }
+
+    /// Like [`hand_over`](Service::hand_over), without the wait for the connection's running changes.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn hand_over_now(&self, connection: ConnectionId) {
+        if self.strands_opens()
+            && let Err(error) = self.table.call_failover(FailoverCommand::HandOver(connection)).await
+        {
             tracing::debug!(%connection, %error, "the cluster has not confirmed a handover; the SDK retries");
         }
     }
 
     /// Reads a copy of the table that has the start of this session, and so the end of the client's
     /// previous one.
-    async fn read_since_start<T: Send + 'static>(
+    pub(crate) async fn read_since_start<T: Send + 'static>(
         &self,
         session: SessionId,
         read: impl Fn(&State) -> T + Copy + Send + 'static,

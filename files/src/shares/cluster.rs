@@ -83,6 +83,10 @@ impl Cluster for NodeCluster {
         self.near.rule_level() >= lease::BUNDLES_SINCE
     }
 
+    fn knows_unfinished_files(&self) -> bool {
+        self.near.rule_level() >= lease::UNFINISHED_FILES_SINCE
+    }
+
     fn checks_traversal(&self) -> bool {
         self.near.rule_level() >= lease::MODES_SINCE
     }

@@ -34,6 +34,12 @@ pub trait Cluster: Debug + Send + Sync {
         false
     }
 
+    /// True if every node knows the mark of a new file that has no owner or ACL yet.
+    #[doc(hidden)]
+    fn knows_unfinished_files(&self) -> bool {
+        false
+    }
+
     /// True if every node takes the cluster's locks, so that no `flock` is needed beside them.
     fn locks_suffice(&self) -> bool {
         false

@@ -26,6 +26,7 @@ use crate::names::name::Name;
 use crate::names::open::kind_of;
 use crate::names::packed::PackedLocation;
 use crate::names::path::SmbPath;
+use crate::names::unfinished::looks_unfinished;
 use crate::sys::{Timespec, Timestamps, UTIME_OMIT, futimens};
 use crate::threads::inline::SyscallMutex;
 use crate::volume::Volume;
@@ -34,6 +35,7 @@ use crate::volume::Volume;
 ///
 /// It holds one descriptor of the host, two if it is of a named stream.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Handle {
     pub(super) volume: Volume,
     pub(super) file: Arc<HostFile>,
@@ -42,6 +44,8 @@ pub struct Handle {
     pub(super) writable: bool,
     /// The node runs as root, and the file had a setuid or setgid bit when it was opened.
     pub(super) has_setuid: bool,
+    /// See [`looked_unfinished`](Handle::looked_unfinished).
+    pub(super) looked_unfinished: bool,
     pub(super) id: FileId,
     /// The inode number. None for a file on a file system that is mounted below the share.
     pub(super) inode: Option<u64>,
@@ -129,6 +133,7 @@ impl Handle {
         Handle {
             inode: volume.is_on_top_device(&opened.facts).then_some(opened.facts.stx_ino),
             first_look: None,
+            looked_unfinished: looks_unfinished(&opened.facts) && volume.knows_unfinished_files() && !volume.is_read_only(),
             volume,
             file,
             kind,

@@ -96,6 +96,8 @@ pub use names::short_name::short_name;
 #[doc(hidden)]
 pub use names::spelling::without_private_characters;
 #[doc(hidden)]
+pub use names::unfinished::CreationState;
+#[doc(hidden)]
 pub use names::window::Window;
 #[doc(hidden)]
 pub use snapshots::NamedSnapshot;

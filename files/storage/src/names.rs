@@ -26,5 +26,6 @@ pub(crate) mod short_name;
 pub(crate) mod spelling;
 pub(crate) mod symlinks;
 pub(crate) mod tree;
+pub(crate) mod unfinished;
 pub(crate) mod unlisted;
 pub(crate) mod window;

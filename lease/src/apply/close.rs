@@ -96,6 +96,9 @@ impl Step<'_> {
             let own = self.state.file(file).map(|record| record.own_of(closed)).unwrap_or_default();
             self.claim(file.clone(), own, Reason::Handle);
         }
+        if self.state.file(file).is_some_and(|record| record.deleting().is_some()) {
+            self.confirm_deletions(file);
+        }
         let record = self.state.file(file).filter(|record| record.opens().len() == 1)?;
         let deleting = record.deleting().copied()?;
         if self.state.has_open_streams(file) {

@@ -21,6 +21,7 @@ impl Step<'_> {
         match command {
             IntentCommand::Intend(intent) => return self.intend(id, intent),
             IntentCommand::KeepAtClose { session, open } => return Some(self.keep_at_close(id, *session, *open)),
+            IntentCommand::Repeat(command) => return Some(self.carry_out_repeat(id, command)),
             IntentCommand::Accept => self.state.edit_server(id.server, |server| server.uses_intents = true),
             IntentCommand::Settle { intent, settlement } => self.settle(RequestId { sequence: *intent, ..id }, *settlement),
             IntentCommand::Resolve { number, done } => self.resolve(*number, *done),
@@ -34,7 +35,7 @@ impl Step<'_> {
             return Some(Err(rejection));
         }
         if intent.only_announces() {
-            if let Err(rejection) = self.state.room_for_intent(id.server) {
+            if let Err(rejection) = self.state.make_room_for_intent(id.server) {
                 return Some(Err(rejection));
             }
             self.keep_intent(Some(id), Arc::clone(intent), Phase::Standing);
@@ -62,12 +63,13 @@ impl Step<'_> {
         None
     }
 
-    fn check_intent(&self, id: RequestId, intent: &Intent) -> Result<(), Rejection> {
+    pub(super) fn check_intent(&self, id: RequestId, intent: &Intent) -> Result<(), Rejection> {
         self.state.check_names(&intent.path, &intent.file)?;
         intent.new_name().map_or(Ok(()), |name| self.state.check_names(&name.path, &intent.file))?;
         let is_its_open = |(session, open)| Ok(self.file_of(id, session, open)? == intent.file);
         if intent.file.stream.is_some()
             || self.state.rule_level() < intent.rule_level()
+            || intent.key.is_some() && intent.only_announces()
             || !intent.through.map_or(Ok(true), is_its_open)?
         {
             return Err(Rejection::InvalidParameter);
@@ -77,6 +79,9 @@ impl Step<'_> {
 
     /// Tries an intent, from the beginning each time. The error is what it waits for.
     pub(super) fn attempt_intent(&mut self, id: RequestId, intent: &Arc<Intent>, parked: bool) -> Result<Answer, Wait> {
+        if let Err(rejection) = self.state.check_session_of(intent) {
+            return Ok(Err(rejection));
+        }
         if self.state.is_quarantined(|| Scope::of_intent(intent)) {
             return Err(Wait::default());
         }
@@ -108,7 +113,7 @@ impl Step<'_> {
 
     fn grant_intent(&mut self, id: RequestId, intent: &Arc<Intent>) -> Answer {
         let spared = self.state.actor_of(intent)?.parent_lease.map(|lease| lease.key);
-        self.state.room_for_intent(id.server)?;
+        self.state.make_room_for_intent(id.server)?;
         self.resolve_by(intent);
         for folder in intent.folders() {
             self.child_changed(&intent.file, Some(folder), spared);
@@ -119,10 +124,14 @@ impl Step<'_> {
 
     pub(super) fn keep_intent(&mut self, request: Option<RequestId>, intent: Arc<Intent>, phase: Phase) {
         self.resolve_removals_by(&intent);
+        self.add_intent(request, intent, phase);
+    }
+
+    pub(super) fn add_intent(&mut self, request: Option<RequestId>, intent: Arc<Intent>, phase: Phase) {
         let number = self.state.meta().breaks + 1;
         self.state.meta_mut().breaks = number;
         self.state.reported.since_intent.get_or_insert(number);
-        self.state.set_intent(number, Some(Granted { intent, request, phase }));
+        self.state.set_intent(number, Some(Granted { intent, request, phase, is_claimed: false }));
     }
 }
 

@@ -1,12 +1,13 @@
 //! What a client can have of each thing.
 
-use crate::id::{ClientGuid, FileKey, ServerId};
+use crate::id::{ClientGuid, FileKey, Incarnation, RequestId, Sequence, ServerId};
+use crate::levels::REQUEST_KEYS_SINCE;
 use crate::limits::{
     INTENTS_PER_SERVER_MAX, LEASES_PER_CLIENT_MAX, LockLimits, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX, PARKED_OPENS_PER_FILE_MAX,
     PARKED_PER_CLIENT_MAX, path_bytes_max,
 };
 use crate::outcome::{Limit, Rejection};
-use crate::state::{File, State};
+use crate::state::{File, Granted, State};
 
 /// Refuses when there is so much of something already.
 fn below(count: usize, most: usize, limit: Limit) -> Result<(), Rejection> {
@@ -34,9 +35,23 @@ impl State {
     }
 
     /// Refuses one more intent of a server. Those of its earlier incarnations count while they are in doubt.
-    pub(super) fn room_for_intent(&self, server: ServerId) -> Result<(), Rejection> {
+    fn room_for_intent(&self, server: ServerId) -> Result<(), Rejection> {
         let count = self.index().intents_per_server.get(&server).copied().unwrap_or_default();
         if count < INTENTS_PER_SERVER_MAX { Ok(()) } else { Err(Rejection::FileNotAvailable) }
+    }
+
+    /// Refuses a server that has too many intents. From rule level 27 its oldest record for a repeat
+    /// goes first, so that the records of vanished clients block no change.
+    pub(super) fn make_room_for_intent(&mut self, server: ServerId) -> Result<(), Rejection> {
+        if self.room_for_intent(server).is_err() && self.rule_level() >= REQUEST_KEYS_SINCE {
+            let first = RequestId { server, incarnation: Incarnation::new(0), sequence: Sequence::new(0) };
+            let own = self.index().intents_asked.range(first..).take_while(|(request, _)| request.server == server);
+            let oldest = own.map(|(_, number)| *number).find(|number| self.intent(*number).is_some_and(Granted::is_only_kept));
+            if let Some(number) = oldest {
+                self.set_intent(number, None);
+            }
+        }
+        self.room_for_intent(server)
     }
 
     /// Whether one more request can be put in line on a file: of this client, if it is one's.

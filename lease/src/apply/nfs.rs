@@ -136,8 +136,11 @@ impl Step<'_> {
         };
         let Some((number, granted)) = self.state.intents_of_request(request).find(is_meant) else { return };
         let intent = Intent { file: FileKey { file, ..granted.intent.file.clone() }, ..(*granted.intent).clone() };
-        let made =
-            Granted { intent: intent.into(), request: granted.request, phase: Phase::Done(self.state.now().after(CHANGE_KEPT)) };
+        let entry = intent.file.clone();
+        let folder = intent.folder;
+        let made = Granted { intent: intent.into(), phase: Phase::Done(self.state.now().after(CHANGE_KEPT)), ..granted.clone() };
         self.state.set_intent(number, Some(made));
+        // No open reports a special file, so another client's repeat would take it for its own.
+        self.state.note_reported(&entry, Some(folder));
     }
 }

@@ -42,7 +42,7 @@ impl Step<'_> {
     /// A file that still has its name was not removed by a lost server. Otherwise that server's client could take another's removal for its own.
     pub(super) fn resolve_removals_by(&mut self, newer: &Intent) {
         let is_meant =
-            |intent: &Intent| intent.asked_by.is_some() && intent.change == NameChange::Remove && intent.path == newer.path;
+            |intent: &Intent| intent.may_be_repeated() && intent.change == NameChange::Remove && intent.path == newer.path;
         let doubts = self.state.intents_about(&newer.file).filter(|(_, granted)| granted.is_doubted() && is_meant(&granted.intent));
         for number in doubts.map(|(number, _)| number).collect::<Vec<_>>() {
             self.end_intent(number, false);
@@ -50,10 +50,10 @@ impl Step<'_> {
     }
 
     fn end_intent(&mut self, number: u64, done: bool) {
-        let Some(Granted { intent, request, .. }) = self.state.set_intent(number, None) else { return };
-        if done && intent.asked_by.is_some() {
+        let Some(Granted { intent, request, is_claimed, .. }) = self.state.set_intent(number, None) else { return };
+        if done && intent.may_be_repeated() {
             let phase = Phase::Done(self.state.now().after(CHANGE_KEPT));
-            self.state.set_intent(number, Some(Granted { intent: Arc::clone(&intent), request, phase }));
+            self.state.set_intent(number, Some(Granted { intent: Arc::clone(&intent), request, phase, is_claimed }));
         }
         self.wake_behind_intent(number);
         if done && !intent.only_announces() {
@@ -65,7 +65,7 @@ impl Step<'_> {
         }
     }
 
-    fn wake_behind_intent(&mut self, number: u64) {
+    pub(super) fn wake_behind_intent(&mut self, number: u64) {
         let lines: Vec<FileKey> = self.state.index().waiting_for_intent(number).cloned().collect();
         self.wake.extend(lines);
     }

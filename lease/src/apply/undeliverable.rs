@@ -6,7 +6,7 @@ use crate::caching::Caching;
 use crate::effect::Route;
 use crate::id::{ClientGuid, ConnectionId, Generation, LeaseKey, RequestId};
 use crate::outcome::Outcome;
-use crate::state::{Client, HoldId, News};
+use crate::state::{HoldId, News};
 
 impl Step<'_> {
     /// The connection is passed over from now on, and what was told there is told on the next. A connection that is gone changes nothing.
@@ -21,20 +21,14 @@ impl Step<'_> {
         if self.state.client(client).is_some_and(|client| client.has(failed)) {
             let before = self.state.route(client);
             self.reopen_notice(HoldId::lease(client, key), failed, generation);
-            if !self.awaits_end_of(client, failed) {
+            // Such a server reports next whether the connection was lost or handed over. A client
+            // without a route would lose its opens before the table can strand them.
+            if !self.state.strands_opens(id.server) {
                 self.state.mark_deaf(client, failed);
                 self.readdress(client, before);
             }
         }
         Outcome::Noted
-    }
-
-    /// True if the `failed` connection is the client's last, and its server may hand it over. A
-    /// client without a route would lose its opens at the next break, before they are stranded. So
-    /// the table waits until the server reports how the connection has ended.
-    fn awaits_end_of(&self, client: ClientGuid, failed: Route) -> bool {
-        let mut connections = self.state.client(client).into_iter().flat_map(Client::connections);
-        self.state.strands_opens(failed.server) && connections.all(|other| other.deaf || other.route == failed)
     }
 
     /// A notice that the server had confirmed before it failed to send it is owed again.

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use prost::Message;
 
-use super::{Intent, IntentCommand, NameChange, NewName, Settlement};
-use crate::id::{FileId, FileKey, NfsClient, OpenId, Sequence, SessionId, VolumeId};
+use super::{Intent, IntentCommand, NameChange, NewName, RepeatCommand, RequestKey, Settlement};
+use crate::id::{ClientGuid, FileId, FileKey, NfsClient, OpenId, Sequence, SessionId, VolumeId};
 use crate::nfs::NfsRequest;
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -31,6 +31,20 @@ pub(crate) struct IntentRecord {
     is_folder: bool,
     #[prost(message, optional, tag = "10")]
     asked_by: Option<RequestRecord>,
+    #[prost(message, optional, tag = "11")]
+    key: Option<KeyRecord>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+struct KeyRecord {
+    #[prost(bytes = "vec", tag = "1")]
+    client: Vec<u8>,
+    #[prost(fixed64, tag = "2")]
+    hash: u64,
+    #[prost(fixed64, tag = "3")]
+    slot: u64,
+    #[prost(uint64, optional, tag = "4")]
+    session: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -61,12 +75,13 @@ struct NewNameRecord {
 
 #[derive(Clone, PartialEq, Eq, Message)]
 struct CommandRecord {
-    /// 1 accept, 2 intend, 3 settle, 4 resolve, 5 keep at close.
+    /// 1 accept, 2 intend, 3 settle, 4 resolve, 5 keep at close, 6 note a deletion, 7 claim, 8 take,
+    /// 9 forget.
     #[prost(uint32, tag = "1")]
     kind: u32,
     #[prost(message, optional, tag = "2")]
     intent: Option<IntentRecord>,
-    /// The sequence that is settled, or the number that is resolved.
+    /// The sequence that is settled, the number that is resolved, or a slot.
     #[prost(uint64, tag = "3")]
     of: u64,
     /// Absent if the server does not know.
@@ -74,6 +89,8 @@ struct CommandRecord {
     done: Option<bool>,
     #[prost(message, optional, tag = "5")]
     open: Option<OpenRecord>,
+    #[prost(message, optional, tag = "6")]
+    key: Option<KeyRecord>,
 }
 
 fn id_from(bytes: Vec<u8>) -> Option<FileId> {
@@ -90,9 +107,25 @@ impl OpenRecord {
     }
 }
 
+impl KeyRecord {
+    fn new(RequestKey { client, hash, slot, session }: RequestKey) -> KeyRecord {
+        KeyRecord { client: client.to_bytes().to_vec(), hash, slot, session: session.map(SessionId::get) }
+    }
+
+    fn into_key(self) -> Option<RequestKey> {
+        let KeyRecord { client, hash, slot, session } = self;
+        Some(RequestKey {
+            client: ClientGuid::from_bytes(client.try_into().ok()?),
+            hash,
+            slot,
+            session: session.map(SessionId::new),
+        })
+    }
+}
+
 impl IntentRecord {
     pub(crate) fn new(intent: &Intent) -> IntentRecord {
-        let Intent { file: FileKey { volume, file, stream }, is_folder, path, folder, through, change, asked_by } = intent;
+        let Intent { file: FileKey { volume, file, stream }, is_folder, path, folder, through, change, asked_by, key } = intent;
         let bytes = |id: &FileId| id.to_bytes().to_vec();
         IntentRecord {
             change: match change {
@@ -109,6 +142,7 @@ impl IntentRecord {
             path: path.to_string(),
             folder: bytes(folder),
             through: through.map(OpenRecord::new),
+            key: key.map(KeyRecord::new),
             asked_by: asked_by.map(|NfsRequest { client, hash }| RequestRecord { client: client.to_bytes().to_vec(), hash }),
             new_name: intent.new_name().map(|NewName { path, folder, replaces }| NewNameRecord {
                 path: path.to_string(),
@@ -120,7 +154,7 @@ impl IntentRecord {
 
     /// None if no version has written this record.
     pub(crate) fn into_intent(self) -> Option<Intent> {
-        let IntentRecord { change, volume, file, stream, path, folder, through, new_name, is_folder, asked_by } = self;
+        let IntentRecord { change, volume, file, stream, path, folder, through, new_name, is_folder, asked_by, key } = self;
         let name = |NewNameRecord { path, folder, replaces }| {
             let replaces = replaces.map_or(Some(None), |id| id_from(id).map(Some))?;
             Some(NewName { path: path.into(), folder: id_from(folder)?, replaces })
@@ -138,8 +172,12 @@ impl IntentRecord {
             Some(RequestRecord { client, hash }) => Some(NfsRequest::new(NfsClient::from_bytes(client.try_into().ok()?), hash)),
             None => None,
         };
+        let key = match key {
+            Some(key) => Some(key.into_key()?),
+            None => None,
+        };
         let through = through.map(OpenRecord::ids);
-        Some(Intent { file, is_folder, path: path.into(), folder: id_from(folder)?, through, change, asked_by })
+        Some(Intent { file, is_folder, path: path.into(), folder: id_from(folder)?, through, change, asked_by, key })
     }
 }
 
@@ -158,13 +196,19 @@ impl IntentCommand {
             IntentCommand::KeepAtClose { session, open } => {
                 CommandRecord { kind: 5, open: Some(OpenRecord::new((*session, *open))), ..empty }
             }
+            IntentCommand::Repeat(RepeatCommand::NoteDeletion(intent)) => {
+                CommandRecord { kind: 6, intent: Some(IntentRecord::new(intent)), ..empty }
+            }
+            IntentCommand::Repeat(RepeatCommand::Claim { slot }) => CommandRecord { kind: 7, of: *slot, ..empty },
+            IntentCommand::Repeat(RepeatCommand::Take(key)) => CommandRecord { kind: 8, key: Some(KeyRecord::new(*key)), ..empty },
+            IntentCommand::Repeat(RepeatCommand::Forget { slot }) => CommandRecord { kind: 9, of: *slot, ..empty },
         };
         record.encode_to_vec()
     }
 
     /// None if this version does not know the command.
     pub fn from_bytes(bytes: &[u8]) -> Option<IntentCommand> {
-        let CommandRecord { kind, intent, of, done, open } = CommandRecord::decode(bytes).ok()?;
+        let CommandRecord { kind, intent, of, done, open, key } = CommandRecord::decode(bytes).ok()?;
         Some(match kind {
             1 => IntentCommand::Accept,
             2 => IntentCommand::Intend(Arc::new(intent?.into_intent()?)),
@@ -174,6 +218,10 @@ impl IntentCommand {
             }
             4 => IntentCommand::Resolve { number: of, done: done? },
             5 => open.map(OpenRecord::ids).map(|(session, open)| IntentCommand::KeepAtClose { session, open })?,
+            6 => IntentCommand::Repeat(RepeatCommand::NoteDeletion(Arc::new(intent?.into_intent()?))),
+            7 => IntentCommand::Repeat(RepeatCommand::Claim { slot: of }),
+            8 => IntentCommand::Repeat(RepeatCommand::Take(key?.into_key()?)),
+            9 => IntentCommand::Repeat(RepeatCommand::Forget { slot: of }),
             _ => return None,
         })
     }

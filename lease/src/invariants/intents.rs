@@ -13,7 +13,7 @@ pub(super) fn intents_end(state: &State) -> Result<(), Violation> {
         let ends = match granted.phase {
             Phase::Young(until) => has_owner && until > state.now(),
             Phase::Standing => has_owner,
-            Phase::InDoubt(until) | Phase::Done(until) => until > state.now(),
+            Phase::InDoubt(until) | Phase::Done(until) | Phase::Deleting(until) => until > state.now(),
         };
         if ends && number <= state.meta().breaks { Ok(()) } else { violated("intents_end", &granted.intent) }
     })

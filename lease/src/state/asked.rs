@@ -31,7 +31,7 @@ impl State {
         let (_, granted) = self.intents_of_request(request).last()?;
         Some(match granted.phase {
             Phase::Done(_) => AskedChange::Done(granted.intent.file.file),
-            Phase::Young(_) | Phase::Standing | Phase::InDoubt(_) => AskedChange::InDoubt,
+            Phase::Young(_) | Phase::Standing | Phase::InDoubt(_) | Phase::Deleting(_) => AskedChange::InDoubt,
         })
     }
 

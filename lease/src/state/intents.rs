@@ -24,6 +24,8 @@ pub(crate) struct Granted {
     /// The request. None for a deletion that the table has ordered, which ends with `Deleted`.
     pub(crate) request: Option<RequestId>,
     pub(crate) phase: Phase,
+    /// The NFS client has sent the request again in its old slot.
+    pub(crate) is_claimed: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,16 +34,21 @@ pub(crate) enum Phase {
     Young(LogTime),
     /// It stands. Such an open gets no lease, since the storage may hang for long.
     Standing,
-    /// It holds nothing, and no server knows whether the storage has the change. The table forgets it at this time.
+    /// No server knows whether the storage has the change. Only an intent with a key still holds
+    /// its files. The table forgets it at this time.
     InDoubt(LogTime),
-    /// The storage has the change, and an NFS client may yet repeat its request. The table forgets it at this time.
+    /// The storage has the change, and its client may yet repeat the request. The table forgets it at
+    /// this time.
     Done(LogTime),
+    /// The client is about to delete the file by a mark, and may yet repeat the request. The table
+    /// forgets it at this time.
+    Deleting(LogTime),
 }
 
 /// The part that a file or folder has in an intent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Role {
-    /// The intent is about this file. It stands, or is in doubt.
+    /// The intent is about this file. It stands, is in doubt, or awaits a mark for deletion.
     About,
     /// Opens of this file, and of the entries of this folder, wait.
     Held,
@@ -55,6 +62,20 @@ pub(crate) enum Role {
     MovingPaths,
     /// The NFS request with this key has asked for the intent.
     Asked,
+    /// The request with this hash has asked for the intent.
+    Keyed,
+    /// The intent's request came in this slot.
+    InSlot,
+}
+
+/// The state of a lost server that was making files.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LostMaker {
+    /// Its calls to the storage can still land.
+    AwaitsFence,
+    /// It changes the storage no more.
+    Fenced,
 }
 
 /// The figures by which a node's SMB server follows the intents without reading the table.
@@ -98,7 +119,7 @@ impl Granted {
 
     /// True if the table keeps it only for a client that repeats its request. That client's server finds out whether an entry was made.
     pub(crate) fn is_only_kept(&self) -> bool {
-        matches!(self.phase, Phase::Done(_)) || !self.stands() && self.intent.change == NameChange::Make
+        matches!(self.phase, Phase::Done(_) | Phase::Deleting(_)) || !self.stands() && self.intent.change == NameChange::Make
     }
 
     /// True if a server has to look at the storage for it.
@@ -106,18 +127,33 @@ impl Granted {
         !self.stands() && !self.is_only_kept()
     }
 
+    /// True if the intent is in doubt, and keeps other clients from its files. A look at the
+    /// storage then proves the outcome, because no other request can have changed those names.
+    fn holds_in_doubt(&self) -> bool {
+        self.is_doubted() && self.intent.key.is_some()
+    }
+
     fn deadline(&self) -> Option<LogTime> {
-        if let Phase::Young(until) | Phase::InDoubt(until) | Phase::Done(until) = self.phase { Some(until) } else { None }
+        match self.phase {
+            Phase::Young(until) | Phase::InDoubt(until) | Phase::Done(until) | Phase::Deleting(until) => Some(until),
+            Phase::Standing => None,
+        }
     }
 
     fn roles(&self) -> SmallVec<[(u64, Role); 12]> {
         let Intent { file, change, .. } = &*self.intent;
         let mut roles: SmallVec<_> = self.intent.asked_by.map(|request| (request.key(), Role::Asked)).into_iter().collect();
+        if let Some(key) = self.intent.key {
+            roles.extend([(key.hash, Role::Keyed), (key.slot, Role::InSlot)]);
+        }
+        if matches!(self.phase, Phase::Deleting(_)) {
+            roles.push((file.behind(), Role::About));
+        }
         if *change == NameChange::Make || self.is_only_kept() {
             return roles;
         }
         roles.push((file.behind(), Role::About));
-        if !self.stands() {
+        if !self.stands() && !self.holds_in_doubt() {
             return roles;
         }
         if *change == NameChange::Create {
@@ -217,6 +253,23 @@ impl State {
         self.has_role(&folder.key(), Role::Creating)
     }
 
+    /// The servers that make files in this folder, each with the end of its registration.
+    #[doc(hidden)]
+    pub fn makers_in(&self, folder: Folder) -> Vec<(ServerId, LogTime)> {
+        let servers = self.intents_with(folder.key().behind(), Role::Creating).filter_map(|(_, granted)| granted.request);
+        servers.filter_map(|request| Some((request.server, self.server(request.server)?.until?))).collect()
+    }
+
+    /// None unless a lost server was making files in this folder, and no node has looked at the
+    /// folder since.
+    #[doc(hidden)]
+    pub fn lost_maker_in(&self, folder: Folder) -> Option<LostMaker> {
+        let key = folder.key();
+        let is_lost_maker = |(_, granted): &(u64, &Granted)| granted.is_doubted() && granted.intent.change == NameChange::Create;
+        let (_, granted) = self.intents_about(&key).find(is_lost_maker)?;
+        Some(if self.is_quarantined(|| Scope::of_intent(&granted.intent)) { LostMaker::AwaitsFence } else { LostMaker::Fenced })
+    }
+
     /// Notes that the maker of a file has reported it.
     pub(crate) fn note_reported(&mut self, file: &FileKey, folder: Option<FileId>) {
         if folder.is_some_and(|id| self.is_created_in(Folder::beside(file, id))) {
@@ -241,7 +294,7 @@ impl State {
         self.intents.iter().map(|(number, granted)| (*number, granted))
     }
 
-    pub(super) fn intents_with(&self, hash: u64, role: Role) -> impl Iterator<Item = (u64, &Granted)> {
+    pub(crate) fn intents_with(&self, hash: u64, role: Role) -> impl Iterator<Item = (u64, &Granted)> {
         let numbers = self.index.intents.range((hash, role, 0)..=(hash, role, u64::MAX));
         numbers.filter_map(|(.., number)| Some((*number, self.intents.get(number)?)))
     }
@@ -290,12 +343,12 @@ impl State {
         ids.find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::Held).next()).map(|(number, _)| number)
     }
 
-    /// True while the intent stands that a request is parked for.
+    /// True while the intent that a request is parked for holds its files.
     pub(crate) fn awaits_intent(&self, number: u64, parked: &Parked) -> bool {
         self.intent(number).is_some_and(|granted| match (granted.phase, &parked.waiting) {
-            (Phase::InDoubt(_) | Phase::Done(_), _) => false,
-            (Phase::Standing, Waiting::Open(open)) => granted.moves(open),
-            (Phase::Young(_) | Phase::Standing, _) => true,
+            _ if !granted.stands() && !granted.holds_in_doubt() => false,
+            (Phase::Standing | Phase::InDoubt(_), Waiting::Open(open)) => granted.moves(open),
+            _ => true,
         })
     }
 

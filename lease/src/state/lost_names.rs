@@ -93,11 +93,11 @@ impl State {
         self.lost_names.interrupted.iter().rfind(|(renamed, _)| renamed == file).map(|(_, at)| self.now().since(*at))
     }
 
-    /// True if this intent is an NFS client's removal or rename, and another request has already
-    /// removed or renamed the name.
+    /// True if this intent is a removal or rename that its client may repeat, and another request
+    /// has already removed or renamed the name.
     #[doc(hidden)]
     pub fn has_lost_race(&self, intent: &Intent) -> bool {
-        let takes_name = intent.asked_by.is_some() && matches!(intent.change, NameChange::Remove | NameChange::Rename(_));
+        let takes_name = intent.may_be_repeated() && matches!(intent.change, NameChange::Remove | NameChange::Rename(_));
         takes_name && self.lost_names.names.get(&hash_of_name(&intent.file, &intent.path)).is_some_and(|(_, is_lost)| *is_lost)
     }
 }

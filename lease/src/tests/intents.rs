@@ -60,7 +60,7 @@ fn started() -> (World, SessionId, SessionId) {
 }
 
 impl World {
-    fn intend(&mut self, server: u64, intent: Intent) -> (Sequence, Vec<Effect>) {
+    pub(super) fn intend(&mut self, server: u64, intent: Intent) -> (Sequence, Vec<Effect>) {
         self.act(server, IntentCommand::Intend(Arc::new(intent)))
     }
 
@@ -71,7 +71,7 @@ impl World {
         sequence
     }
 
-    fn settle(&mut self, server: u64, intent: Sequence, settlement: Settlement) -> Vec<Effect> {
+    pub(super) fn settle(&mut self, server: u64, intent: Sequence, settlement: Settlement) -> Vec<Effect> {
         self.act(server, IntentCommand::Settle { intent, settlement }).1
     }
 

@@ -96,7 +96,8 @@ impl Compound {
         let folder = self.folder(caller).await.map_err(not_folder)?;
         let before = change_of(caller, &folder).await?;
         let name = name_of(name)?;
-        if let Err(error) = folder.remove_name(caller, &name).await
+        if !folder.share.was_done_before(caller).await?
+            && let Err(error) = folder.remove_name(caller, &name).await
             && let Err(status) = self.unless_repeated(error.into(), Status::NOENT).await
         {
             return Err(refusal(caller, &folder, &name, status).await?);
@@ -127,7 +128,9 @@ impl Compound {
     pub(super) async fn link(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         let (file, folder) = self.saved_and_folder(caller).await?;
         let before = change_of(caller, &folder).await?;
-        if let Err(error) = file.link(caller, &folder, name_of(name)?).await {
+        if !folder.share.was_done_before(caller).await?
+            && let Err(error) = file.link(caller, &folder, name_of(name)?).await
+        {
             self.unless_repeated(error.into(), Status::EXIST).await?;
             Status::EXIST.when(folder.lookup(caller, name_of(name)?).await?.id() != file.id())?;
         }
@@ -140,7 +143,9 @@ impl Compound {
         let (from, to) = self.saved_and_folder(caller).await?;
         Status::NOTDIR.when(from.file_type() != to.file_type())?;
         let (old, new, before) = (name_of(old)?, name_of(new)?, [change_of(caller, &from).await?, change_of(caller, &to).await?]);
-        let has_changed = match from.rename_name(caller, &old, (&to, &new)).await {
+        let renamed =
+            if from.share.was_done_before(caller).await? { Ok(true) } else { from.rename_name(caller, &old, (&to, &new)).await };
+        let has_changed = match renamed {
             Ok(has_changed) => has_changed,
             Err(error) => match self.unless_repeated(error.into(), Status::NOENT).await {
                 Ok(()) => true,

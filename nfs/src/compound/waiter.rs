@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use files::{Audited, Departure, NoRoom, Origin, SessionTraffic, Waiter};
-use lease::{CreateGuid, Delegation, FileKey, NfsRequest, OpenId};
+use lease::{CreateGuid, Delegation, FileKey, NfsRequest, OpenId, RequestKey};
 use tokio_util::sync::CancellationToken;
 
 use super::delegations::Wish;
@@ -25,6 +25,7 @@ pub(super) struct Patience {
     pub(super) client: Arc<Client>,
     pub(super) credential: Arc<Credential>,
     pub(super) request: Option<NfsRequest>,
+    pub(super) key: Option<RequestKey>,
     /// None once the table has granted it.
     pub(super) wish: Option<Wish>,
     /// The table may have an open that the node does not know. A new session reads all opens anew.
@@ -59,6 +60,10 @@ impl Waiter for Patience {
 
     fn nfs_request(&self) -> Option<NfsRequest> {
         self.request
+    }
+
+    fn request_key(&self) -> Option<RequestKey> {
+        self.key
     }
 
     fn wanted_delegation(&self) -> Option<(CreateGuid, Delegation)> {

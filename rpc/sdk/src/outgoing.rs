@@ -46,7 +46,8 @@ impl Outgoing {
 
     /// True if the table may park it, so that it has no answer for as long as other clients like.
     pub(crate) fn may_wait(&self) -> bool {
-        matches!(self, Outgoing::Intent(IntentWire::Intend(_))) || self.command().is_some_and(crate::pending::may_wait)
+        matches!(self, Outgoing::Intent(IntentWire::Intend(_)) | Outgoing::Action(ActionWire::IntendWithKey(_)))
+            || self.command().is_some_and(crate::pending::may_wait)
     }
 
     /// Appends it to a message.

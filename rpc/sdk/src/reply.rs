@@ -7,6 +7,7 @@ use tokio::sync::mpsc::error::TrySendError;
 use super::pending::Answer;
 use crate::outgoing::Outgoing;
 use crate::proto::v1 as pb;
+use crate::proto::v1::action_request::Command as ActionWire;
 use crate::proto::v1::intent_request::Command as IntentWire;
 use crate::proto::v1::request::Command as Wire;
 
@@ -31,7 +32,7 @@ impl Reply {
     pub(super) fn new(answer: Answer, (sequence, command): (u64, &Outgoing), returns: &mpsc::Sender<Outgoing>) -> Reply {
         let back = answer.as_ref().ok().and_then(|(_, outcome)| match command {
             Outgoing::Command(command) => back(command, outcome).map(Outgoing::from),
-            Outgoing::Intent(IntentWire::Intend(_)) => {
+            Outgoing::Intent(IntentWire::Intend(_)) | Outgoing::Action(ActionWire::IntendWithKey(_)) => {
                 Some(IntentWire::Settle(pb::Settle { intent: sequence, done: Some(false) }).into())
             }
             Outgoing::Intent(IntentWire::Delegate(pb::Delegate { session, .. })) => {

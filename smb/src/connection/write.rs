@@ -2,10 +2,12 @@
 
 use std::io::IoSlice;
 use std::sync::Arc;
+use std::time::Duration;
 
 use files::budget::{Charged, Kept, Memory};
 use parking_lot::MutexGuard;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::{Connection, Reserved, Undelivered};
@@ -42,6 +44,9 @@ impl Outgoing {
     }
 }
 
+/// How often a task checks whether the queued messages are with the host.
+const QUEUE_CHECKED_EVERY: Duration = Duration::from_millis(50);
+
 impl Connection {
     /// Sends a message. If the queue is empty, writes what the socket accepts now. Queues the rest.
     pub(crate) fn send_frame(&self, message: Vec<u8>, held: Held) -> Result<(), Undelivered> {
@@ -59,6 +64,31 @@ impl Connection {
             return Ok(());
         }
         self.queue_behind(&mut queued, (prefix, message, sent), held)
+    }
+
+    /// Waits until the client's machine has acknowledged all messages so far, or the connection has
+    /// ended. False if a message may be lost.
+    pub(crate) async fn await_delivery(&self) -> bool {
+        while *self.queued() > 0 && !self.has_ended() {
+            tokio::time::sleep(QUEUE_CHECKED_EVERY).await;
+        }
+        // An ended connection drops its messages.
+        if self.has_ended() {
+            return false;
+        }
+        let end = self.sender.bytes_sent();
+        loop {
+            let sent = self.sender.bytes_sent();
+            let counted_at = Instant::now();
+            let pause = self.sender.pause_between_looks().await;
+            let has_ended = tokio::time::timeout(pause, self.until_ended()).await.is_ok();
+            let since = if has_ended { Instant::now() } else { counted_at };
+            // The socket may have later bytes too, so this never overstates the acknowledged ones.
+            let acknowledged = self.sender.unacknowledged_since(since).await.map(|bytes| sent.saturating_sub(bytes));
+            if acknowledged >= Some(end) || has_ended {
+                return acknowledged >= Some(end);
+            }
+        }
     }
 
     pub(crate) fn queued(&self) -> MutexGuard<'_, usize> {

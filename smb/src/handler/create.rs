@@ -8,7 +8,7 @@ mod respond;
 
 use std::sync::Arc;
 
-use files::{Created, Share};
+use files::{CreateAction, Created, Share};
 
 use self::open::Refused;
 pub(super) use self::respond::without_file;
@@ -36,15 +36,20 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
             link.encode_error(&unparsed, is_311, out);
             return Ok(NtStatus::STOPPED_ON_SYMLINK);
         }
+        Err(Refused::DoneBefore) => answer_as_done(context, out),
         Err(Refused::With(status)) => {
             if !context.may_be_repeat() || !Box::pin(repeats::has_removed_name(context, message, status)).await? {
                 return Err(status);
             }
-            context.relate_as_done();
-            without_file(FileId::default()).encode(out);
+            answer_as_done(context, out);
         }
     }
     Ok(NtStatus::SUCCESS)
+}
+
+fn answer_as_done(context: &mut Context, out: &mut Vec<u8>) {
+    context.relate_as_done();
+    without_file(FileId::default()).encode(out);
 }
 
 /// The share as this request sees it. It also notes whether the request uses the POSIX extensions.
@@ -91,6 +96,9 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
     context.borrowed.extend(loan.as_ref().and_then(|loan| loan.open.clone()));
     let created = match again {
         Some(again) => reconnect::answer(context, share, &request, again).await?,
+        None if context.has_request_keys() && Box::pin(repeats::was_done_before(context, share, &request)).await? => {
+            return Err(Refused::DoneBefore);
+        }
         None => open::open(context, share, &request).await?,
     };
     if let Some(loan) = &mut loan {
@@ -109,6 +117,9 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         return Err(status.into());
     }
     drop(loan);
+    if created.action == CreateAction::Created && context.has_request_keys() && context.is_of_returned_client() {
+        Box::pin(repeats::note_created(context, share, &request)).await;
+    }
     let extension = match query {
         _ if context.posix => Box::pin(posix::attributes(&mut context.caller()?, &created.open))
             .await

@@ -1,16 +1,47 @@
-//! Answers a deletion, a rename or a link that Linux repeats after a failover (docs/names.md).
+//! Answers a deletion, a rename or a link that Linux repeats after a failover (docs/repeats.md).
 
-use files::{RepeatedChange, SmbPath};
+use std::sync::Arc;
+
+use files::{RepeatedChange, Share, SmbPath};
 
 use super::{malformed, names};
 use crate::ntstatus::status;
 use crate::request::Context;
 use crate::wire::close::CloseResponse;
-use crate::wire::create::{CreateOptions, CreateRequest};
+use crate::wire::create::{CreateDisposition, CreateOptions, CreateRequest};
 use crate::wire::info::set::{Disposition, Rename};
 use crate::wire::info::{FileClass, InfoType};
 use crate::wire::set_info::{SetInfoRequest, SetInfoResponse};
 use crate::wire::{Command, NtStatus};
+
+/// Runs before a CREATE of Linux. True if an earlier try has made the change that its compound asks
+/// for.
+pub(super) async fn was_done_before(
+    context: &mut Context,
+    share: &Arc<Share>,
+    request: &CreateRequest<'_>,
+) -> Result<bool, NtStatus> {
+    let may_create = !matches!(request.disposition, Some(CreateDisposition::Open | CreateDisposition::Overwrite));
+    if may_create {
+        if let Ok(path) = names::path_for(&request.name, context.posix) {
+            context.begin_creation(share, &path)?;
+        }
+        return Ok(false);
+    }
+    match change_of(context, request) {
+        Some(change) if request.contexts.timewarp.is_none() => context.begin_change(share, &change).await,
+        _ => Ok(false),
+    }
+}
+
+/// Runs after a CREATE of Linux has made an entry. A failure must not cost the client its open.
+pub(super) async fn note_created(context: &mut Context, share: &Share, request: &CreateRequest<'_>) {
+    if let Ok(path) = names::path_for(&request.name, context.posix)
+        && let Err(status) = context.forget_inherited_record(share, &path).await
+    {
+        tracing::debug!(?status, "cannot end the record of the last change in a new entry's folder");
+    }
+}
 
 /// True if a CREATE has `failed` only because an earlier try of its compound has removed the name.
 pub(super) async fn has_removed_name(context: &mut Context, message: &[u8], failed: NtStatus) -> Result<bool, NtStatus> {
@@ -20,8 +51,8 @@ pub(super) async fn has_removed_name(context: &mut Context, message: &[u8], fail
     let is_certain = context.share().is_some_and(|share| context.as_outage(&share, failed) == failed);
     match change_of(context, &request).filter(|_| is_missing && is_certain && request.contexts.timewarp.is_none()) {
         Some(RepeatedChange::Rename(..)) if failed == NtStatus::DELETE_PENDING => Ok(false),
+        Some(RepeatedChange::Link(..)) | None => Ok(false),
         Some(change) => is_made(context, change).await,
-        None => Ok(false),
     }
 }
 
@@ -37,7 +68,7 @@ async fn is_made(context: &mut Context, change: RepeatedChange) -> Result<bool, 
     context.tree()?.share()?.has_made(&mut context.caller()?, change).await.map_err(status)
 }
 
-/// The deletion or the rename that a compound with this CREATE asks for.
+/// The deletion, rename or link that a compound with this CREATE asks for.
 fn change_of(context: &Context, create: &CreateRequest<'_>) -> Option<RepeatedChange> {
     let (path, (command, message)) = (names::path_for(&create.name, context.posix).ok()?, context.next.as_ref()?);
     if *command == Command::Close {
@@ -48,6 +79,9 @@ fn change_of(context: &Context, create: &CreateRequest<'_>) -> Option<RepeatedCh
         .filter(|set| *command == Command::SetInfo && set.info_type == InfoType::File.code())?;
     if set.class == FileClass::Rename.code() {
         return Some(RepeatedChange::Rename(path, new_path(context, &set)?));
+    }
+    if set.class == FileClass::Link.code() {
+        return Some(RepeatedChange::Link(path, new_path(context, &set)?));
     }
     (set.class == FileClass::Disposition.code() && Disposition::decode(set.data).ok()?.delete_pending)
         .then_some(RepeatedChange::Removal(path))

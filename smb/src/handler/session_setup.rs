@@ -231,8 +231,9 @@ async fn enter(
     previous: Option<SessionId>,
 ) -> Result<(), NtStatus> {
     let (life, connection) = (&context.life, &context.connection);
-    if previous.is_some_and(|previous| life.session(previous).is_none()) {
+    if let Some(previous) = previous.filter(|previous| life.session(*previous).is_none()) {
         life.service.await_early_answers_elsewhere().await;
+        life.finish_handover(previous).await;
     }
     let entered = life.service.start_session((negotiated.client, connection.id), user, previous, Some(id)).await;
     entered.map_err(status)?;
@@ -255,6 +256,7 @@ fn session_of(context: &Context, id: SessionId) -> Result<Option<Arc<Session>>, 
 /// LOGOFF: the table closes what is open, but for what is kept for the client.
 pub(super) async fn log_off(context: &mut Context, out: &mut Vec<u8>) -> Answer {
     let id = context.session()?.id;
+    context.session()?.slots.forget_all(&context.life.service);
     end(&Arc::clone(&context.life), id).await?;
     Empty::default().encode(out);
     Ok(NtStatus::SUCCESS)

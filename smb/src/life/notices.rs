@@ -228,11 +228,14 @@ impl Life {
         Header::unsolicited_break().encode(&mut message);
         wire::OplockBreak { level: notice.into.to_byte(), file_id: self.identity.file_id(notice.open) }.encode(&mut message);
         let acknowledged = notice.ack_by.is_some().then_some(Subject::Oplock(notice.open));
-        let is_told = self.tell(notice.to.connection, message, acknowledged);
-        // A second report of a connection's end could overtake its handover, and close its opens.
-        let is_end_reported = self.service.strands_opens() && self.connections_of(notice.to.connection).is_empty();
-        if !is_told && !is_end_reported {
-            // An oplock is told of nowhere else: the connection is lost, and its opens go or wait for their client.
+        if self.tell(notice.to.connection, message, acknowledged) {
+            return;
+        }
+        // An oplock is told of nowhere else: the connection is lost, and its opens go or wait for their client.
+        if self.service.strands_opens() {
+            // A second report of the connection's end could overtake its handover.
+            self.connections_of(notice.to.connection).iter().for_each(|connection| connection.end());
+        } else {
             self.end_connection(notice.to.connection);
         }
     }

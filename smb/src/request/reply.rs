@@ -5,6 +5,7 @@ use std::sync::Arc;
 use files::budget::Memory;
 use lease::SessionId;
 
+use super::once::Records;
 use super::{Context, Related};
 use crate::connection::{Connection, Held, Underway};
 use crate::crypto::{Opener, Signer};
@@ -28,6 +29,7 @@ struct Reply {
 #[derive(Debug)]
 pub(crate) struct Compound {
     pub(super) related: Related,
+    pub(super) records: Records,
     /// Sealed by this session.
     pub(super) sealed: Option<Arc<Session>>,
     /// Holds up what comes behind the frame on its connection.
@@ -40,7 +42,14 @@ pub(crate) struct Compound {
 
 impl Compound {
     pub(crate) fn new(sealed: Option<Arc<Session>>, underway: Underway, memory: Memory) -> Compound {
-        Compound { related: Related::default(), sealed, underway: Some(underway), memory, replies: Vec::new() }
+        Compound {
+            related: Related::default(),
+            records: Records::default(),
+            sealed,
+            underway: Some(underway),
+            memory,
+            replies: Vec::new(),
+        }
     }
 
     pub(super) fn has_replies(&self) -> bool {
@@ -56,7 +65,7 @@ impl Compound {
     pub(crate) fn send(self, connection: &Connection) {
         let (held, others) = self.underway.map(|underway| (underway.held, (underway.names, underway.unanswered))).unzip();
         connection.send_replies(self.replies, self.sealed.as_ref(), (held, self.memory));
-        drop(others);
+        drop((others, self.records));
     }
 }
 

@@ -99,6 +99,14 @@ impl Waiter for Context {
         Some(LinuxClient { guid: session.client, previous: session.previous.get().copied() })
     }
 
+    fn request_key(&self) -> Option<lease::RequestKey> {
+        self.compound.related.key
+    }
+
+    fn note_key_sent(&mut self) {
+        self.compound.records.recorded_slot = self.compound.related.key.map(|key| key.slot).or(self.compound.records.recorded_slot);
+    }
+
     fn purpose(&self) -> Option<Purpose> {
         self.purpose
     }

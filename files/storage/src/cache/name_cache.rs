@@ -225,6 +225,11 @@ impl<'a> Changing<'a> {
         self.is_noted = true;
     }
 
+    /// See [`Exclusive::is_contended`].
+    pub(crate) fn is_contended(&self) -> bool {
+        self.held.is_contended()
+    }
+
     /// See [`Exclusive::confirm`].
     pub(crate) fn confirm(&self) -> Result<()> {
         self.held.confirm()

@@ -37,6 +37,30 @@ impl Acl {
         self.0.iter().find(|(tag, _)| *tag == wanted).map(|(_, bits)| *bits)
     }
 
+    /// Changes the bits of an entry, if the ACL has it.
+    pub(crate) fn set(&mut self, wanted: AclTag, new: u32) {
+        if let Some((_, bits)) = self.0.iter_mut().find(|(tag, _)| *tag == wanted) {
+            *bits = new;
+        }
+    }
+
+    /// The entry that has the group's bits of the mode.
+    fn group_class(&self) -> AclTag {
+        if self.get(AclTag::Mask).is_some() { AclTag::Mask } else { AclTag::OwningGroup }
+    }
+
+    /// The mode of a file that has this ACL.
+    pub(crate) fn implied_mode(&self) -> Option<u32> {
+        Some(self.get(AclTag::Owner)? << 6 | self.get(self.group_class())? << 3 | self.get(AclTag::Other)?)
+    }
+
+    /// Changes the ACL as chmod(2) does.
+    pub(crate) fn follow_mode(&mut self, mode: u32) {
+        self.set(AclTag::Owner, mode >> 6 & 7);
+        self.set(self.group_class(), mode >> 3 & 7);
+        self.set(AclTag::Other, mode & 7);
+    }
+
     /// The mode that says the same. None if the ACL names users or groups.
     pub(crate) fn as_mode(&self) -> Option<u32> {
         let is_named = |tag: AclTag| matches!(tag, AclTag::User(_) | AclTag::Group(_)) && tag != AclTag::WITHHELD;

@@ -72,6 +72,13 @@ pub struct UnixChange {
     pub descriptor: Vec<u8>,
 }
 
+impl UnixChange {
+    /// The mode, unless the ACLs set it.
+    fn mode_to_set(&self) -> Option<u32> {
+        if self.is_exact || self.acls.is_none() { self.mode } else { None }
+    }
+}
+
 impl UnixRights {
     /// Reads what a volume with Unix permissions gives as a descriptor. Other bytes give a file that is closed to all.
     pub fn decode(bytes: &[u8]) -> UnixRights {
@@ -244,25 +251,61 @@ impl Handle {
         if change.uid.is_some() || change.gid.is_some() { self.give_streams_to_owner() } else { Ok(()) }
     }
 
-    /// A new file does without ACLs that the mount refuses, since its mode is no wider than the share's masks.
     pub(crate) fn apply(&self, change: &UnixChange, before: &Statx, is_new: bool) -> Result<()> {
         let special = u32::from(before.stx_mode) & (SETGID | STICKY);
         let special = if identity::file_type(before) == FileType::Directory && !change.is_exact { special } else { 0 };
-        let set_mode = |mode: u32| {
-            fchmod(&self.file, Mode::from_raw_mode(mode | special))?;
-            self.volume.confirm_rights(&self.file, (None, None), Some(mode))
-        };
-        if let Some((access, default)) = &change.acls {
-            let set = xattr::set(&self.file, ACCESS_ACL, &access.encode()).and_then(|()| match default.0[..] {
-                [] if identity::file_type(before) != FileType::Directory => Ok(()),
-                [] => xattr::remove(&self.file, DEFAULT_ACL),
-                _ => xattr::set(&self.file, DEFAULT_ACL, &default.encode()),
-            });
-            match (set, access.as_mode().or(change.mode.filter(|_| is_new))) {
-                (Err(Error::Unsupported), Some(mode)) => set_mode(mode)?,
-                (set, _) => set?,
-            }
+        if let Some(mode) = self.set_acls(change, before, is_new)? {
+            self.set_mode(mode | special)?;
         }
+        self.set_owners(change, before)?;
+        let differs = |mode: &u32| change.is_exact || mode | special != u32::from(before.stx_mode) & 0o7777;
+        if let Some(mode) = change.mode_to_set().filter(differs) {
+            self.set_mode(mode | special)?;
+        }
+        self.store_descriptor(change, None)
+    }
+
+    /// Gives an unfinished file its permissions. The mode comes last, because it finishes the file.
+    /// The file gets the `plain_mode` if the change has neither a mode nor an ACL.
+    pub(crate) fn finish_with_rights(&self, change: &UnixChange, before: &Statx, plain_mode: u32) -> Result<()> {
+        // An ACL sets the mode too, so the owner's entry keeps the rights of an unfinished file.
+        let mut for_now = change.clone();
+        if let Some((access, _)) = &mut for_now.acls {
+            access.set(AclTag::Owner, u32::from(before.stx_mode) >> 6 & 7);
+        }
+        let lacks_acls = self.set_acls(&for_now, before, true)?.is_some();
+        self.set_owners(change, before)?;
+        let mode = match &change.acls {
+            Some((access, _)) if lacks_acls => change.mode_to_set().or(access.as_mode()).or(change.mode),
+            Some((access, _)) => change.mode_to_set().or(access.implied_mode()),
+            None => change.mode,
+        };
+        let mode = mode.unwrap_or(plain_mode);
+        self.store_descriptor(change, Some(mode))?;
+        self.set_mode(mode)
+    }
+
+    fn set_mode(&self, mode: u32) -> Result<()> {
+        fchmod(&self.file, Mode::from_raw_mode(mode))?;
+        self.volume.confirm_rights(&self.file, (None, None), Some(mode))
+    }
+
+    /// Returns the mode that has to stand in for ACLs which the mount refuses. A new file can always
+    /// do without them, since its mode is no wider than the share's masks.
+    fn set_acls(&self, change: &UnixChange, before: &Statx, is_new: bool) -> Result<Option<u32>> {
+        let Some((access, default)) = &change.acls else { return Ok(None) };
+        let set = xattr::set(&self.file, ACCESS_ACL, &access.encode()).and_then(|()| match default.0[..] {
+            [] if identity::file_type(before) != FileType::Directory => Ok(()),
+            [] => xattr::remove(&self.file, DEFAULT_ACL),
+            _ => xattr::set(&self.file, DEFAULT_ACL, &default.encode()),
+        });
+        match (set, access.as_mode().or(change.mode.filter(|_| is_new))) {
+            (Err(Error::Unsupported), Some(mode)) => Ok(Some(mode)),
+            (set, _) => set.map(|()| None),
+        }
+    }
+
+    fn set_owners(&self, change: &UnixChange, before: &Statx) -> Result<()> {
         // A chown clears the setuid and setgid bits, even if the owners stay.
         let clears = change.is_exact && u32::from(before.stx_mode) & (SETUID | SETGID) != 0;
         let uid = change.uid.filter(|uid| clears || *uid != before.stx_uid);
@@ -271,16 +314,20 @@ impl Handle {
             fchown(&self.file, uid.map(Uid::from_raw), gid.map(Gid::from_raw))?;
             self.volume.confirm_rights(&self.file, (uid, gid), None)?;
         }
-        if let Some(mode) = change
-            .mode
-            .filter(|mode| change.is_exact || change.acls.is_none() && mode | special != u32::from(before.stx_mode) & 0o7777)
-        {
-            set_mode(mode)?;
-        }
+        Ok(())
+    }
+
+    /// Stores the descriptor with a stamp of the file's Unix permissions. A `later_mode` counts in
+    /// place of the present one.
+    fn store_descriptor(&self, change: &UnixChange, later_mode: Option<u32>) -> Result<()> {
         if change.descriptor.is_empty() {
             return Ok(());
         }
-        let rights = UnixRights::of_host(&self.file, &identity::synced_facts(&self.file)?, &xattr::Names::of(&self.file)?)?;
+        let mut rights = UnixRights::of_host(&self.file, &identity::synced_facts(&self.file)?, &xattr::Names::of(&self.file)?)?;
+        if let Some(mode) = later_mode {
+            rights.mode = rights.mode & !0o7777 | mode & 0o7777;
+            rights.access.follow_mode(mode);
+        }
         self.set_first_descriptor(&change.descriptor)?;
         xattr::set(&self.file, STAMP_XATTR, &ntacl::hash_of(&rights))
     }

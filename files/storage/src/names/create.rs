@@ -6,6 +6,7 @@ use super::directory::{self, Directory, OpenEntry};
 use super::name::{Case, Name};
 use super::named::Announce;
 use super::path::{SmbPath, StreamPart};
+use super::unfinished::{OWNER_EXECUTES, looks_unfinished, unfinished_mode};
 use crate::cache::cached_names::Inode;
 use crate::cache::name_cache::Changing;
 use crate::error::{Error, Result};
@@ -18,7 +19,7 @@ use crate::metadata::identity;
 use crate::metadata::record::Record;
 use crate::metadata::stat::{Kind, time_of};
 use crate::metadata::unix::UnixChange;
-use crate::sys::{AtFlags, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
+use crate::sys::{AtFlags, Mode, OFlags, fchmod, mkdirat, openat, renameat, unlinkat};
 use crate::volume::Volume;
 
 /// The name of a folder while a node gives it its permissions. The node holds the lock of the folder above, so one name is enough.
@@ -127,15 +128,17 @@ impl Volume {
         if parent.taken_by(name, case)?.is_some() {
             return Err(Error::Exists);
         }
-        let NewFile { mode, rights } = permissions(&above)?;
-        let attempt = || lock.confirm().and_then(|()| make_entry(&parent, name, kind, Mode::from_raw_mode(mode & 0o777)));
+        let permissions = permissions(&above)?;
+        let mode = permissions.mode & 0o777;
+        let first_mode = if kind == Kind::File && self.knows_unfinished_files() { unfinished_mode(mode) } else { mode };
+        let attempt = || lock.confirm().and_then(|()| make_entry(&parent, name, kind, Mode::from_raw_mode(first_mode)));
         let opened = match attempt() {
             // The mount may still have an entry that another node has removed.
             Err(Error::Exists) => parent.clear(name).and_then(|()| attempt()),
             opened => opened,
         }?;
         parent.added(name, Inode::of(&opened.facts));
-        let made = self.finish_new(opened, new, &rights, Location { parent: parent.id, names });
+        let made = self.finish_new(opened, new, &permissions, Location { parent: parent.id, names });
         let made = made.map(|handle| JustOpened(Handle { above, new_name: true.into(), ..handle }));
         if made.is_err() {
             // Without what was asked for it was not made. It is empty, and nobody was told of it.
@@ -178,7 +181,7 @@ impl Volume {
         let (inode, place) =
             (Inode::of(&opened.facts), Location { parent: parent.id, names: [names, vec![name.clone()]].concat() });
         let folder = NewEntry { kind: Kind::Directory, attributes, case: Case::Ignored, maker: None };
-        let made = self.finish_new(opened, folder, &new.rights, place).and_then(|_| {
+        let made = self.finish_new(opened, folder, new, place).and_then(|_| {
             parent.clear(name).and_then(|()| lock.confirm())?;
             Ok(renameat(&parent, UNFINISHED, &parent, name.on_host())?)
         });
@@ -193,8 +196,9 @@ impl Volume {
     }
 
     /// Gives a new entry its id, attributes and permissions.
-    fn finish_new(&self, opened: OpenEntry, new: NewEntry, rights: &UnixChange, place: Location) -> Result<Handle> {
+    fn finish_new(&self, opened: OpenEntry, new: NewEntry, permissions: &NewFile, place: Location) -> Result<Handle> {
         let (facts, kind) = (opened.facts, new.kind);
+        let rights = &permissions.rights;
         let usual = Record { attributes: Attributes::of_new(kind), ..Record::default() };
         // The mounts of a cluster file system have no time of birth, or not the same. With Unix
         // permissions, a file without a record is the host's.
@@ -216,12 +220,20 @@ impl Volume {
         if bundle.is_none() && record != usual {
             self.write_record(&handle.file, id, &record)?;
         }
-        if self.is_unix() {
-            handle.apply(rights, &facts, true)?;
-        } else if bundle.as_ref().is_none_or(|bundle| bundle.descriptor.is_none()) {
+        if !self.is_unix() && bundle.as_ref().is_none_or(|bundle| bundle.descriptor.is_none()) {
             handle.set_first_descriptor(&rights.descriptor)?;
         }
-        Ok(Handle { first_look: Some(Box::new(FirstLook::of_new(&facts, record, descriptor))), ..handle })
+        // The umask or a default ACL has limited the mode that the request has asked for.
+        let limited_mode = (u32::from(facts.stx_mode) | OWNER_EXECUTES) & permissions.mode & 0o777;
+        // Some file systems store no sticky bit.
+        match (self.is_unix(), looks_unfinished(&facts)) {
+            (true, true) => handle.finish_with_rights(rights, &facts, limited_mode)?,
+            (true, false) => handle.apply(rights, &facts, true)?,
+            (false, true) => fchmod(&handle.file, Mode::from_raw_mode(limited_mode))?,
+            (false, false) => {}
+        }
+        let first_look = Some(Box::new(FirstLook::of_new(&facts, record, descriptor)));
+        Ok(Handle { first_look, looked_unfinished: false, ..handle })
     }
 
     /// Locks a folder for a new entry. Where the lock comes from the table, it shares a log entry with the announcement.

@@ -39,9 +39,9 @@ pub(crate) enum Guarded {
 /// A lock against all threads of all nodes. It ends when this is dropped.
 pub(crate) struct Exclusive<'a> {
     // Dropped in this order, so that the next thread finds the locks free.
-    _host: Option<Locked<'a>>,
+    host: Option<Locked<'a>>,
     table: Option<Box<dyn ClusterLock>>,
-    _turn: InProcessGuard,
+    turn: InProcessGuard,
 }
 
 impl Volume {
@@ -54,11 +54,17 @@ impl Volume {
         let frequent = matches!(guarded, Guarded::Names);
         let table =
             cluster.map(|cluster| cluster.lock(FileKey { volume: self.id(), file: key, stream: None }, frequent)).transpose()?;
-        Ok(Exclusive { _host: (!cluster.is_some_and(Cluster::locks_suffice)).then(|| exclusive(file)), table, _turn: turn })
+        Ok(Exclusive { host: (!cluster.is_some_and(Cluster::locks_suffice)).then(|| exclusive(file)), table, turn })
     }
 }
 
 impl Exclusive<'_> {
+    /// True if the caller has given up its wait for another thread or process, which still has the
+    /// lock.
+    pub(crate) fn is_contended(&self) -> bool {
+        !self.turn.is_alone() || self.host.as_ref().is_some_and(|host| host.result == Flock::TimedOut)
+    }
+
     /// Called right before a change: a node that was paused may have lost the lock without knowing.
     pub(crate) fn confirm(&self) -> Result<()> {
         if self.table.as_ref().is_none_or(|lock| lock.holds()) { Ok(()) } else { Err(Error::Unavailable) }
@@ -73,7 +79,14 @@ impl Exclusive<'_> {
 /// other of these two, in the same microseconds.
 pub(crate) struct Locked<'a> {
     file: BorrowedFd<'a>,
-    held: bool,
+    result: Flock,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Flock {
+    Held,
+    TimedOut,
+    Failed,
 }
 
 /// Takes the lock. The descriptor must be the caller's own: whoever shares it shares the lock.
@@ -82,16 +95,16 @@ pub(crate) fn exclusive(file: &impl AsFd) -> Locked<'_> {
     let deadline = Instant::now() + WAIT_MAX;
     loop {
         match flock(file, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => return Locked { file, held: true },
+            Ok(()) => return Locked { file, result: Flock::Held },
             Err(Errno::INTR) => {}
             Err(Errno::WOULDBLOCK) if Instant::now() < deadline => wait_for_other(|| thread::sleep(RETRY_INTERVAL)),
             Err(Errno::WOULDBLOCK) => {
                 tracing::warn!(target: "smb_files::lock", "timed out waiting for another process's flock on a directory; changing names without the lock");
-                return Locked { file, held: false };
+                return Locked { file, result: Flock::TimedOut };
             }
             Err(errno) => {
                 tracing::debug!(target: "smb_files::lock", %errno, "cannot flock a directory; changing names without the lock");
-                return Locked { file, held: false };
+                return Locked { file, result: Flock::Failed };
             }
         }
     }
@@ -99,7 +112,7 @@ pub(crate) fn exclusive(file: &impl AsFd) -> Locked<'_> {
 
 impl Drop for Locked<'_> {
     fn drop(&mut self) {
-        if self.held && flock(self.file, FlockOperation::Unlock).is_err() {
+        if self.result == Flock::Held && flock(self.file, FlockOperation::Unlock).is_err() {
             // The lock ends with the descriptor, which its owner drops next.
             tracing::debug!(target: "smb_files::lock", "cannot unlock a directory; the lock ends when its descriptor is closed");
         }

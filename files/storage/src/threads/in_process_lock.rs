@@ -75,6 +75,13 @@ impl InProcessLocks {
     }
 }
 
+impl InProcessGuard {
+    /// False if the thread shares its turn, or goes on without one.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.mine
+    }
+}
+
 impl Drop for InProcessGuard {
     fn drop(&mut self) {
         let mut taken = self.queue.taken.lock();

@@ -146,7 +146,9 @@ impl Custodian {
                 files.chain(entered).map(Subject::File).chain(all).collect()
             }
             IntentCommand::KeepAtClose { open, .. } => vec![Subject::Open(*open)],
-            IntentCommand::Accept | IntentCommand::Settle { .. } | IntentCommand::Resolve { .. } => Vec::new(),
+            IntentCommand::Accept | IntentCommand::Settle { .. } | IntentCommand::Resolve { .. } | IntentCommand::Repeat(_) => {
+                Vec::new()
+            }
         };
         self.admit_about(sequence, subjects)
     }

@@ -25,21 +25,33 @@ pub(super) struct GrantedRecord {
     in_doubt_until: Option<u64>,
     #[prost(uint64, optional, tag = "6")]
     done_until: Option<u64>,
+    #[prost(uint64, optional, tag = "7")]
+    deleting_until: Option<u64>,
+    #[prost(bool, tag = "8")]
+    is_claimed: bool,
 }
 
-pub(super) fn encode(Granted { intent, request, phase }: &Granted) -> GrantedRecord {
-    let (young_until, in_doubt_until, done_until) = match phase {
-        Phase::Young(until) => (Some(until.as_millis()), None, None),
-        Phase::Standing => (None, None, None),
-        Phase::InDoubt(until) => (None, Some(until.as_millis()), None),
-        Phase::Done(until) => (None, None, Some(until.as_millis())),
+pub(super) fn encode(Granted { intent, request, phase, is_claimed }: &Granted) -> GrantedRecord {
+    let mut record = GrantedRecord {
+        version: VERSION,
+        intent: Some(IntentRecord::new(intent)),
+        request: request.iter().flat_map(|id| [id.server.get(), id.incarnation.get(), id.sequence.get()]).collect(),
+        is_claimed: *is_claimed,
+        ..GrantedRecord::default()
     };
-    let request = request.iter().flat_map(|id| [id.server.get(), id.incarnation.get(), id.sequence.get()]).collect();
-    GrantedRecord { version: VERSION, intent: Some(IntentRecord::new(intent)), request, young_until, in_doubt_until, done_until }
+    match phase {
+        Phase::Young(until) => record.young_until = Some(until.as_millis()),
+        Phase::Standing => {}
+        Phase::InDoubt(until) => record.in_doubt_until = Some(until.as_millis()),
+        Phase::Done(until) => record.done_until = Some(until.as_millis()),
+        Phase::Deleting(until) => record.deleting_until = Some(until.as_millis()),
+    }
+    record
 }
 
 pub(in crate::snapshot) fn decode(value: &[u8]) -> Option<Granted> {
-    let GrantedRecord { version, intent, request, young_until, in_doubt_until, done_until } = GrantedRecord::decode(value).ok()?;
+    let GrantedRecord { version, intent, request, young_until, in_doubt_until, done_until, deleting_until, is_claimed } =
+        GrantedRecord::decode(value).ok()?;
     let request = match request[..] {
         [] => None,
         [server, incarnation, sequence] => Some(RequestId {
@@ -49,12 +61,13 @@ pub(in crate::snapshot) fn decode(value: &[u8]) -> Option<Granted> {
         }),
         _ => return None,
     };
-    let phase = match (young_until, in_doubt_until, done_until) {
-        (Some(until), None, None) => Phase::Young(LogTime::from_millis(until)),
-        (None, None, None) => Phase::Standing,
-        (None, Some(until), None) => Phase::InDoubt(LogTime::from_millis(until)),
-        (None, None, Some(until)) => Phase::Done(LogTime::from_millis(until)),
+    let phase = match (young_until, in_doubt_until, done_until, deleting_until) {
+        (Some(until), None, None, None) => Phase::Young(LogTime::from_millis(until)),
+        (None, None, None, None) => Phase::Standing,
+        (None, Some(until), None, None) => Phase::InDoubt(LogTime::from_millis(until)),
+        (None, None, Some(until), None) => Phase::Done(LogTime::from_millis(until)),
+        (None, None, None, Some(until)) => Phase::Deleting(LogTime::from_millis(until)),
         _ => return None,
     };
-    (version == VERSION).then_some(Granted { intent: Arc::new(intent?.into_intent()?), request, phase })
+    (version == VERSION).then_some(Granted { intent: Arc::new(intent?.into_intent()?), request, phase, is_claimed })
 }

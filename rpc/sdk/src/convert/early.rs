@@ -1,7 +1,7 @@
-//! The requests of `action.proto`: about early answers (rule level 22) and stranded opens (rule
-//! level 27).
+//! The requests of `action.proto`: about early answers (rule level 22), stranded opens and
+//! repeats (rule level 27).
 
-use lease::{Action, ConnectionId, EarlyCommand, EarlyNames, FailoverCommand, OpenId, Seal, SessionId, ShareId};
+use lease::{Action, ConnectionId, EarlyCommand, EarlyNames, FailoverCommand, IntentCommand, OpenId, Seal, SessionId, ShareId};
 
 use super::field::BadField;
 use super::ids::{client_guid, file_key, file_key_to, name, not_zero};
@@ -59,6 +59,14 @@ pub fn newer_action_from(command: Option<&Wire>) -> Result<Action, BadField> {
         }
         Wire::LoseOpen(pb::OpenOfSession { session, open }) => {
             Action::Failover(FailoverCommand::Lose { session: SessionId::new(*session), open: OpenId::new(*open) })
+        }
+        Wire::IntendWithKey(bytes) => {
+            let command = IntentCommand::from_bytes(bytes).filter(|command| matches!(command, IntentCommand::Intend(_)));
+            command.ok_or_else(|| BadField::new("intend_with_key", "is no intent"))?.into()
+        }
+        Wire::AboutRepeat(bytes) => {
+            let command = IntentCommand::from_bytes(bytes).filter(|command| matches!(command, IntentCommand::Repeat(_)));
+            command.ok_or_else(|| BadField::new("about_repeat", "is of a kind that this node does not know"))?.into()
         }
     })
 }

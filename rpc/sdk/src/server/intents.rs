@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use lease::{Intent, IntentCommand, Sequence, Settlement};
+use lease::{Intent, IntentCommand, RepeatCommand, Sequence, Settlement};
 use tokio::sync::mpsc::error::TrySendError;
 
 use super::Server;
 use crate::CallError;
 use crate::convert::intent_command_to;
+use crate::outgoing::Outgoing;
 use crate::parkable::{self, PendingCall, PendingRequest};
 use crate::pending::Asker;
+use crate::proto::v1::action_request::Command as ActionWire;
 use crate::session::Order;
 
 /// An intent that the table has granted. It holds its files until the server settles it. Dropping it settles it as not done.
@@ -48,6 +50,17 @@ impl Server {
     pub fn begin_intent_command(&self, command: &IntentCommand) -> Result<PendingCall, CallError> {
         Ok(self.begin(wire(command)?, |index, outcome| Ok((index, outcome.clone()))))
     }
+
+    /// Begins a request that shares a log entry with the server's next one. It leaves within 5 ms,
+    /// even if the result is dropped.
+    #[doc(hidden)]
+    pub fn defer_repeat_command(&self, command: RepeatCommand) -> Result<PendingCall, CallError> {
+        let command = wire(&IntentCommand::Repeat(command))?;
+        Ok(self.begin_as(
+            |sequence, asker| Order::AskLater { sequence, command, asker },
+            |index, outcome| Ok((index, outcome.clone())),
+        ))
+    }
 }
 
 impl StandingIntent {
@@ -62,7 +75,7 @@ impl Drop for StandingIntent {
     fn drop(&mut self) {
         let Ok(command) = wire(&IntentCommand::Settle { intent: self.sequence, settlement: self.settlement }) else { return };
         let inner = Arc::clone(&self.server.inner);
-        let order = |sequence| Order::AskLater { sequence, command: command.into(), asker: Asker::Nobody };
+        let order = |sequence| Order::AskLater { sequence, command, asker: Asker::Nobody };
         match self.server.inner.orders.try_reserve() {
             Ok(permit) => inner.sequences.with_next(|sequence| permit.send(order(sequence))),
             // The incarnation has ended, and the intent is in doubt.
@@ -76,6 +89,13 @@ impl Drop for StandingIntent {
     }
 }
 
-fn wire(command: &IntentCommand) -> Result<crate::proto::v1::intent_request::Command, CallError> {
-    intent_command_to(command).ok_or_else(|| CallError::Invalid("command: this version of the SDK does not know it".to_owned()))
+fn wire(command: &IntentCommand) -> Result<Outgoing, CallError> {
+    if matches!(command, IntentCommand::Intend(intent) if intent.key.is_some()) {
+        return Ok(Outgoing::Action(ActionWire::IntendWithKey(command.to_bytes())));
+    }
+    if matches!(command, IntentCommand::Repeat(_)) {
+        return Ok(Outgoing::Action(ActionWire::AboutRepeat(command.to_bytes())));
+    }
+    let unknown = || CallError::Invalid("command: this version of the SDK does not know it".to_owned());
+    intent_command_to(command).map(Outgoing::from).ok_or_else(unknown)
 }

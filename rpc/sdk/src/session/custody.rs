@@ -22,6 +22,7 @@ impl Session {
             Outgoing::Action(wire) => match newer_action_from(Some(wire)) {
                 Ok(Action::Early(command)) => !custodian.admit_early(Sequence::new(sequence), &command),
                 Ok(Action::Failover(command)) => !custodian.admit_failover(Sequence::new(sequence), command),
+                Ok(Action::Intent(command)) => !custodian.admit_intent(Sequence::new(sequence), &command),
                 _ => false,
             },
         });

@@ -5,7 +5,7 @@ use std::time::UNIX_EPOCH;
 
 use files::FileError::{AccessDenied, Exists, NotFound, PathNotFound};
 use files::posix::SpecialKind;
-use files::{AtSpecial, Created, Error, Kind, Share, SpecialFile, Wanted};
+use files::{AtSpecial, Created, Error, Kind, Share, SpecialFile, Waiter as _, Wanted};
 
 use super::check::check;
 use crate::handler::names;
@@ -24,6 +24,8 @@ const TRIES_MAX: usize = 2;
 #[derive(Debug)]
 pub(super) enum Refused {
     With(NtStatus),
+    /// An earlier try has made the change that the compound asks for.
+    DoneBefore,
     /// The client has to follow a symbolic link, and to add the `unparsed` rest of its path.
     AtLink {
         link: ReparsePoint,
@@ -33,7 +35,11 @@ pub(super) enum Refused {
 
 impl Refused {
     pub(super) fn status(&self) -> NtStatus {
-        if let Refused::With(status) = self { *status } else { NtStatus::STOPPED_ON_SYMLINK }
+        match self {
+            Refused::With(status) => *status,
+            Refused::DoneBefore => NtStatus::FILE_CLOSED,
+            Refused::AtLink { .. } => NtStatus::STOPPED_ON_SYMLINK,
+        }
     }
 }
 
@@ -132,7 +138,13 @@ async fn open_file(
             context.life.tell_use(context.session()?.client, guid).await;
         }
     }
+    // A Mac repeats a CREATE with its CreateGuid, but without the replay flag.
+    let may_be_unflagged = wanted.create_guid().is_some() && !wanted.replay && context.is_mac() && context.is_of_returned_client();
     let error = match share.open(&mut context.caller()?, wanted).await {
+        Err(Error::File(Exists) | Error::Rejected(lease::Rejection::DuplicateObjectId)) if may_be_unflagged => {
+            let wanted = Wanted { replay: true, ..check(context, request)? };
+            return Ok(Box::pin(share.open(&mut context.caller()?, wanted)).await);
+        }
         Err(error @ (Error::File(Exists) | Error::Rejected(lease::Rejection::KeyOnOtherFile))) => error,
         opened => return Ok(opened),
     };

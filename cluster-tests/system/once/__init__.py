@@ -1,0 +1,1 @@
+"""Each change happens once, wherever its node dies."""

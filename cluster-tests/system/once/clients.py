@@ -1,0 +1,283 @@
+"""Clients that change one folder, and repeat an interrupted request as the real ones do.
+
+Each public method is an operation of the sweep. The folder starts with the file `old`.
+"""
+
+import os
+import socket
+import struct
+import time
+import uuid
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TypeVar
+
+from harness import raw_nfs, raw_smb
+from harness.client import ALL
+from harness.cluster import UIDS
+from harness.host import PATIENCE
+from harness.raw import Refused, outcome
+from harness.raw_nfs import HardMount, Nfs, opaque, operation, to, with_mode, words
+from harness.raw_posix import LinuxSmb
+from harness.raw_smb import (
+    DELETE_ON_CLOSE,
+    FOLDER,
+    MAY_DELETE,
+    MAY_LOOK,
+    MAY_READ,
+    MAY_WRITE,
+    NEW,
+    OPEN,
+    OVERWRITE_OR_NEW,
+    SAME_FILE,
+    SHARE_ALL,
+    H,
+    R,
+    Smb,
+    W,
+    create_request,
+    new_name,
+    setting,
+)
+
+Result = TypeVar("Result")
+PERSISTENT, PROTECTED_DACL, READ_CONTROL = 2, 0x9004, 0x20000
+UNCHECKED, EXCLUSIVE, DIRECTORY, SYMLINK = 0, 3, 2, 5
+CLOSING = (raw_smb.CLOSE, struct.pack("<HH4x", 24, 0) + SAME_FILE)
+
+
+def nfs_port(node: int) -> int:
+    """All nodes serve NFS at one IP address, so that a client finds its state at the next one."""
+    return 2050 + node
+
+
+def patiently(ask: Callable[[], Result], *passing: str) -> Result:
+    """Asks again after a refusal with a `passing` status. Without one it waits for a node that is starting."""
+    deadline = time.monotonic() + PATIENCE
+    while True:
+        try:
+            return ask()
+        except (ConnectionError, Refused) as error:
+            if passing and str(error) not in passing or time.monotonic() > deadline:
+                raise
+        time.sleep(0.02)
+
+
+@dataclass
+class Place:
+    user: str
+    share: str
+    folder: str
+    node: int
+
+
+class Client:
+    def __init__(self, place: Place) -> None:
+        self.place = place
+        # The sweep sets these. `before` gets the connection that carries the request of the
+        # operation, and `after` returns the node to go on with if that request got no reply.
+        self.before: Callable[[socket.socket], None] = lambda _: None
+        self.after: Callable[[], int | None] = lambda: None
+
+    def exchange(self, connection: socket.socket, ask: Callable[[], Result], repeat: Callable[[int], Result]) -> Result:
+        """Sends the request that the sweep interrupts."""
+        self.before(connection)
+        try:
+            answer = ask()
+        except (OSError, Refused):
+            if (node := self.after()) is None:
+                raise
+            return repeat(node)
+        # The node has sent its whole reply, so a kill has come too late to matter.
+        if (node := self.after()) is not None:
+            self.move_to(node)
+        return answer
+
+    def use_folder(self) -> None:
+        """Has the client's node borrow the folder, so that it answers early where it may."""
+
+    def move_to(self, node: int) -> None:
+        raise NotImplementedError
+
+    def leave(self) -> None:
+        raise NotImplementedError
+
+
+class SmbClient(Client):
+    kind = Smb
+    # The flags of a repeated request.
+    repeat_flags = 0
+
+    def __init__(self, place: Place) -> None:
+        super().__init__(place)
+        self.guid = uuid.uuid4().bytes
+        self.smb = self.connect(place.node, None)
+
+    def use_folder(self) -> None:
+        for _ in range(2):
+            outcome(self.smb.get, self.path("old"))
+            time.sleep(0.03)
+
+    def connect(self, node: int, previous: int | None) -> Smb:
+        return patiently(lambda: self.kind(self.place.user, self.place.share, f"127.0.0.{node}", guid=self.guid, previous=previous))
+
+    def move_to(self, node: int) -> None:
+        self.smb.reset()
+        self.smb = self.connect(node, self.smb.session)
+
+    def leave(self) -> None:
+        self.smb.disconnect()
+
+    def path(self, name: str) -> str:
+        return f"{self.place.folder}/{name}"
+
+    def durable(self) -> dict[bytes, bytes]:
+        contexts = raw_smb.durable_lease(R | W | H)
+        if self.place.share == "available":
+            contexts[b"DH2Q"] = struct.pack("<4xI8x", PERSISTENT) + uuid.uuid4().bytes
+        return contexts
+
+    def request(self, requests: Callable[[], list[tuple[int, bytes]]]) -> bytes:
+        def send(flags: int) -> bytes:
+            return patiently(lambda: self.smb.compound(requests(), flags), "FILE_NOT_AVAILABLE")
+
+        def repeat(node: int) -> bytes:
+            self.move_to(node)
+            return send(self.repeat_flags)
+
+        return self.exchange(self.smb.socket, lambda: send(0), repeat)
+
+    def contexts_of_tries(self) -> Callable[[], dict[bytes, bytes]]:
+        contexts = self.durable()
+        return lambda: contexts
+
+    def write_file(self, name: str, how: int, more: dict[bytes, bytes] | None = None) -> None:
+        contexts = self.contexts_of_tries()
+        modes = (MAY_WRITE, SHARE_ALL, how, 0)
+        file = self.request(lambda: [(raw_smb.CREATE, create_request(self.path(name), modes, contexts() | (more or {})))])[128:144]
+        self.smb.write(file, self.place.user.encode())
+        self.smb.close(file)
+
+    def create(self) -> None:
+        self.write_file("new", NEW)
+
+    def save(self) -> None:
+        self.write_file("new", OVERWRITE_OR_NEW)
+
+    def overwrite(self) -> None:
+        self.write_file("old", OVERWRITE_OR_NEW)
+
+    def refill(self) -> None:
+        """Makes the old name anew, as a program does whose log was rotated."""
+        self.write_file("old", NEW)
+
+
+class Windows(SmbClient):
+    """Windows sets the replay flag, and reconnects its handles before it repeats a request."""
+
+    repeat_flags = raw_smb.REPLAY
+    # The request that reconnects the open of a rename.
+    reconnect = b""
+
+    def move_to(self, node: int) -> None:
+        super().move_to(node)
+        if self.reconnect:
+            patiently(lambda: self.smb.call(raw_smb.CREATE, self.reconnect), "FILE_NOT_AVAILABLE")
+
+    def create_private(self) -> None:
+        """Only the file's owner gets rights."""
+        owner_rights = struct.pack("<BB5xBI", 1, 1, 3, 4)
+        self.write_file("new", OVERWRITE_OR_NEW, {b"SecD": raw_smb.descriptor((owner_rights, ALL), control=PROTECTED_DACL)})
+
+    def rename(self) -> None:
+        contexts = self.durable()
+        access = MAY_READ | MAY_DELETE
+        file = self.smb.open(self.path("old"), access, OPEN, contexts)
+        again = {b"DH2C": file + contexts[b"DH2Q"][16:] + contexts[b"DH2Q"][4:8], b"RqLs": contexts[b"RqLs"]}
+        self.reconnect = create_request(self.path("old"), (access, SHARE_ALL, OPEN, 0), again)
+        self.request(lambda: [(raw_smb.SET, setting(file, raw_smb.RENAME, new_name(self.path("new"), True)))])
+        self.smb.close(file)
+
+
+class Linux(SmbClient):
+    """Linux changes a name in one compound. It repeats a request without the replay flag."""
+
+    kind = LinuxSmb
+
+    def contexts_of_tries(self) -> Callable[[], dict[bytes, bytes]]:
+        """Each try has a new CreateGuid and a new lease key."""
+        return self.durable
+
+    def through(self, name: str, modes: tuple[int, int, int, int], *between: tuple[int, bytes]) -> None:
+        self.request(lambda: [(raw_smb.CREATE, create_request(self.path(name), modes, {})), *between, CLOSING])
+
+    def mkdir(self) -> None:
+        self.through("new", (raw_smb.MAY_TOUCH, SHARE_ALL, NEW, FOLDER))
+
+    def remove(self) -> None:
+        self.through("old", (MAY_DELETE, SHARE_ALL, OPEN, DELETE_ON_CLOSE))
+
+    def rename(self) -> None:
+        self.through("old", (MAY_DELETE, SHARE_ALL, OPEN, 0), (raw_smb.SET, setting(SAME_FILE, raw_smb.RENAME, new_name(self.path("new"), True))))
+
+    def link(self) -> None:
+        self.through("old", (MAY_LOOK, SHARE_ALL, OPEN, 0), (raw_smb.SET, setting(SAME_FILE, raw_smb.LINK, new_name(self.path("new"), False))))
+
+
+class NfsClient(Client):
+    """Linux first repeats a request in its old slot, and then in a new session."""
+
+    def __init__(self, place: Place) -> None:
+        super().__init__(place)
+        self.nfs = patiently(lambda: HardMount(UIDS[place.user], port=nfs_port(place.node)))
+        self.folder = self.nfs.handle(f"{place.share}/{place.folder}")
+
+    def move_to(self, node: int) -> None:
+        self.nfs.reset()
+        self.nfs.port = nfs_port(node)
+        self.nfs.dial(PATIENCE)
+
+    def leave(self) -> None:
+        self.nfs.disconnect()
+
+    def request(self, *operations: bytes) -> raw_nfs.Reader:
+        def repeat(node: int) -> raw_nfs.Reader:
+            self.move_to(node)
+            self.nfs.sequences[0] -= 1
+            return self.nfs.call(*operations)
+
+        return self.exchange(self.nfs.socket, lambda: patiently(lambda: Nfs.call(self.nfs, *operations), "DELAY"), repeat)
+
+    def write_file(self, name: str, how: bytes) -> None:
+        claim = words(0, 3, 0) + self.nfs.client + opaque("owner") + words(1) + how + with_mode(0o644) + words(0) + opaque(name)
+        opened = self.request(*to(self.folder), operation(raw_nfs.OPEN, claim)).result(raw_nfs.OPEN)
+        # The sequence number 0 stands for the latest (RFC 8881, 8.2.2).
+        state = words(0) + opened.take(16)[4:]
+        file = self.nfs.handle(f"{self.place.share}/{self.place.folder}/{name}")
+        self.nfs.write(file, state, self.place.user.encode())
+        self.nfs.on(file, raw_nfs.CLOSE, words(0), state)
+
+    def create(self) -> None:
+        self.write_file("new", words(EXCLUSIVE) + os.urandom(8))
+
+    def save(self) -> None:
+        self.write_file("new", words(UNCHECKED))
+
+    def refill(self) -> None:
+        self.write_file("old", words(EXCLUSIVE) + os.urandom(8))
+
+    def mkdir(self) -> None:
+        self.request(*to(self.folder), operation(raw_nfs.CREATE, words(DIRECTORY), opaque("new"), with_mode(0o755)))
+
+    def symlink(self) -> None:
+        self.request(*to(self.folder), operation(raw_nfs.CREATE, words(SYMLINK), opaque("old"), opaque("new"), words(0, 0)))
+
+    def remove(self) -> None:
+        self.request(*to(self.folder), operation(raw_nfs.REMOVE, opaque("old")))
+
+    def rename(self) -> None:
+        self.request(*to(self.folder), operation(raw_nfs.SAVEFH), operation(raw_nfs.RENAME, opaque("old"), opaque("new")))
+
+    def link(self) -> None:
+        file = self.nfs.handle(f"{self.place.share}/{self.place.folder}/old")
+        self.request(*to(file), operation(raw_nfs.SAVEFH), *to(self.folder), operation(raw_nfs.LINK, opaque("new")))

@@ -1,0 +1,190 @@
+"""A node dies at each crash point of each operation, and the client repeats its request at the next node.
+
+The crash points lie before and after each call that changes the folder, and before the reply. The
+answers and the folder must then equal those of a run without a kill. With a rival, either order of
+the two clients will do.
+"""
+
+import itertools
+import os
+import socket
+import stat
+import struct
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from harness import raw_smb
+from harness.cluster import EXPORTED, Cluster, put
+from harness.host import PATIENCE
+from harness.options import OPTIONS, require_known
+from harness.raw import Refused, outcome
+from harness.runner import Checks
+
+from once.clients import (
+    READ_CONTROL,
+    Client,
+    Linux,
+    NfsClient,
+    Place,
+    Windows,
+    nfs_port,
+    patiently,
+)
+from once.tracer import Kill, Trace, Tracer, peer_of
+
+RIVAL, NEXT, VICTIM = 1, 2, 3
+SHARES = {
+    "plain": ["permissions=unix"],
+    "strict": ["permissions=unix", "early_answers=false"],
+    "available": ["permissions=unix", "continuously_available=true"],
+    "windows": [],
+}
+# A rival that takes longer waits for the client's repeat.
+RIVAL_SECONDS = 3
+# A node sends its deferred log entries within this time.
+DEFERRED_SECONDS = 0.05
+OWNER_AND_DACL = 5
+
+
+@dataclass(frozen=True)
+class Row:
+    kind: type[Client]
+    operation: str
+    # The operation of a second client of the same kind, which acts right after the kill.
+    rivalry: str | None = None
+
+    def __str__(self) -> str:
+        return f"{self.kind.__name__.removesuffix('Client').lower()} {self.operation}, " + (f"rival {self.rivalry}" if self.rivalry else "alone")
+
+
+def rows(kind: type[Client], *operations: str) -> Iterator[Row]:
+    """Each operation runs alone, and beside the rivals that could make it happen twice."""
+    rivals = {"create": ["create"], "mkdir": ["mkdir"], "symlink": ["symlink"], "link": ["link"], "rename": ["rename", "refill"], "remove": ["remove", "refill"]}
+    for operation in operations:
+        yield from (Row(kind, operation, rivalry) for rivalry in [None, *rivals.get(operation, [])])
+
+
+ROWS = [
+    *rows(NfsClient, "create", "save", "mkdir", "symlink", "link", "rename", "remove"),
+    *rows(Linux, "create", "save", "mkdir", "link", "rename", "remove"),
+    *rows(Windows, "create", "save", "create_private", "overwrite"),
+    Row(Windows, "rename"),
+    Row(Windows, "rename", "refill"),
+]
+
+
+@dataclass(frozen=True)
+class Result:
+    answer: str
+    rivals_answer: str | None
+    entries: tuple[str, ...]
+
+
+class Sweep(Cluster):
+    def __init__(self) -> None:
+        super().__init__()
+        self.tracer = Tracer(self.own)
+        self.calls = self.enter_context(ThreadPoolExecutor())
+        self.numbers = itertools.count()
+
+    def start(self, node: int, *through: str) -> None:
+        self.edit(node, f'"{self.host(node)}:2049"', f'"127.0.0.1:{nfs_port(node)}"')
+        super().start(node, *through, *(self.tracer.launcher if node == VICTIM else ()))
+
+    def describe(self, share: str, entry: Path) -> str:
+        facts = entry.lstat()
+        words = [entry.name, stat.filemode(facts.st_mode), f"{facts.st_uid}:{facts.st_gid}", f"{facts.st_nlink} links"]
+        if entry.is_symlink():
+            return " ".join([*words, os.readlink(entry)])
+        words += [os.getxattr(entry, name).hex() for name in sorted(os.listxattr(entry)) if "posix_acl" in name]
+        words += [repr(entry.read_text())] if entry.is_file() else []
+        return " ".join([*words, self.descriptor(share, f"{entry.parent.name}/{entry.name}")] if share == "windows" else words)
+
+    def descriptor(self, share: str, path: str) -> str:
+        """The owner and the ACL that an SMB client sees."""
+        reader = raw_smb.Smb("alice", share, self.host(RIVAL))
+        try:
+            file = patiently(lambda: reader.open(path, READ_CONTROL), "FILE_NOT_AVAILABLE")
+            return reader.call(raw_smb.QUERY, struct.pack("<HBBI8xI4x", 41, 3, 0, 4096, OWNER_AND_DACL) + file + b"\0")[72:].hex()
+        except Refused as refusal:
+            return str(refusal)
+        finally:
+            reader.disconnect()
+
+
+class Play:
+    """One run of a row in a new folder."""
+
+    def __init__(self, sweep: Sweep, share: str, row: Row, kill: Kill | None = None) -> None:
+        self.sweep, self.share, self.row, self.kill = sweep, share, row, kill
+        self.folder = put(sweep.root / share / f"case{next(sweep.numbers)}", None)
+        put(self.folder / "old", "first", 0o666)
+        self.rival = row.kind(Place("bob", share, self.folder.name, RIVAL)) if row.rivalry else None
+        self.client = row.kind(Place("alice", share, self.folder.name, VICTIM))
+        self.client.before, self.client.after = self.begin_trace, self.end_trace
+        self.rivals_answer: Future[str] | None = None
+        self.points: list[str] = []
+
+    def begin_trace(self, connection: socket.socket) -> None:
+        self.sweep.tracer.trace = Trace(self.sweep.running[VICTIM].pid, self.folder, peer_of(connection), self.kill)
+
+    def end_trace(self) -> int | None:
+        trace, self.sweep.tracer.trace = self.sweep.tracer.trace, None
+        assert trace
+        self.points = trace.points
+        if not trace.has_killed:
+            return None
+        self.sweep.running.pop(VICTIM).wait(PATIENCE)
+        self.let_rival_act(RIVAL_SECONDS)
+        return NEXT
+
+    def let_rival_act(self, seconds: int = PATIENCE) -> None:
+        if self.row.rivalry:
+            self.rivals_answer = self.rivals_answer or self.sweep.calls.submit(outcome, getattr(self.rival, self.row.rivalry))
+            wait([self.rivals_answer], seconds)
+
+    def run(self, is_rival_first: bool = False) -> Result:
+        try:
+            if is_rival_first:
+                self.let_rival_act()
+            self.client.use_folder()
+            answer = outcome(getattr(self.client, self.row.operation))
+            self.let_rival_act()
+        finally:
+            for client in filter(None, (self.client, self.rival)):
+                client.leave()
+            if VICTIM not in self.sweep.running:
+                self.sweep.start(VICTIM)
+        entries = [entry for entry in sorted(self.folder.iterdir()) if not entry.name.startswith(".tenure")]
+        return Result(answer, self.rivals_answer and self.rivals_answer.result(0), tuple(self.sweep.describe(self.share, entry) for entry in entries))
+
+
+def sweep_row(sweep: Sweep, share: str, row: Row) -> None:
+    first = Play(sweep, share, row)
+    allowed = [first.run(), *([Play(sweep, share, row).run(is_rival_first=True)] if row.rivalry else [])]
+    assert allowed[0].answer == "OK", f"the operation fails without a kill: {allowed[0]}"
+    assert len(first.points) > 1, f"the tracer has seen no change: {first.points}"
+    kills = [Kill(point) for point in range(len(first.points))]
+    paused = kills if OPTIONS.rounds > 1 else kills[-1:]
+    wrong = []
+    for kill in kills + [Kill(kill.point, DEFERRED_SECONDS) for kill in paused]:
+        play = Play(sweep, share, row, kill)
+        if (result := play.run()) not in allowed:
+            wrong.append(f"{play.points[-1]} (point {kill.point}, pause {kill.pause} s): {result}")
+    assert not wrong, "\n".join([f"{len(wrong)} kills change the result, which has to be one of", *map(str, allowed), "but it is after a kill", *wrong])
+
+
+def validate() -> None:
+    require_known("--shares", OPTIONS.shares, SHARES)
+
+
+def checks() -> Checks:
+    with Sweep() as sweep:
+        sweep.form(3)
+        for share in OPTIONS.shares or ["plain"]:
+            sweep.open_share(share, EXPORTED, *SHARES[share])
+            for row in ROWS:
+                yield f"{share}: {row}", partial(sweep_row, sweep, share, row)

@@ -1,0 +1,113 @@
+//! A new file has its name before its owner and ACL. The sticky bit marks it as *unfinished* until
+//! then, because that bit has no other meaning on a file (docs/repeats.md).
+
+use super::name::Case;
+use super::named::{Named, Permit};
+use super::path::SmbPath;
+use crate::error::{Error, Result};
+use crate::handle::Handle;
+use crate::metadata::identity;
+use crate::sys::{FileType, Statx};
+use crate::volume::Volume;
+
+const STICKY: u32 = 0o1000;
+const OWNER_READS: u32 = 0o400;
+pub(crate) const OWNER_EXECUTES: u32 = 0o100;
+
+/// The state of a file that [looked unfinished](Handle::looked_unfinished).
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CreationState {
+    /// The file is finished, or has lost its name.
+    Ended,
+    /// A node still has the folder's lock, and may be making the file.
+    UnderWay,
+    /// No living node makes the file. Its node is lost, or a user has set the bit.
+    NoMaker,
+}
+
+/// The mode of an unfinished file that is to get this `mode`. Its owner cannot execute it, which
+/// tells it from a user's file after `chmod -R 1777`. Its owner can read it, because GlusterFS
+/// reserves the mode 01000.
+pub(crate) fn unfinished_mode(mode: u32) -> u32 {
+    mode & !OWNER_EXECUTES | STICKY | OWNER_READS
+}
+
+pub(crate) fn looks_unfinished(facts: &Statx) -> bool {
+    let has_mode = u32::from(facts.stx_mode) & (STICKY | OWNER_EXECUTES) == STICKY;
+    has_mode && identity::file_type(facts) == FileType::RegularFile && facts.stx_size == 0 && facts.stx_nlink == 1
+}
+
+impl Handle {
+    /// True if the file was empty and had the mode of an unfinished file when this handle opened it.
+    #[doc(hidden)]
+    pub fn looked_unfinished(&self) -> bool {
+        self.looked_unfinished
+    }
+
+    /// Waits a moment for the folder's lock, which a node keeps until its new file is finished.
+    #[doc(hidden)]
+    pub fn await_creation(&self) -> Result<CreationState> {
+        let link = Named::File(self).link();
+        let folder = match self.volume.folder_of(&link) {
+            Err(Error::PathNotFound) => return Ok(CreationState::Ended),
+            found => found?.0,
+        };
+        let lock = folder.changing()?;
+        let is_unfinished = self.looks_unfinished_now()?;
+        let is_contended = lock.is_contended();
+        lock.finish();
+        Ok(match (is_unfinished, is_contended) {
+            (false, _) => CreationState::Ended,
+            (true, true) => CreationState::UnderWay,
+            (true, false) => CreationState::NoMaker,
+        })
+    }
+
+    /// Removes the file, unless it has been finished or written meanwhile. True if it has removed it.
+    #[doc(hidden)]
+    pub fn remove_unfinished(&self, permit: Permit<'_>) -> Result<bool> {
+        let entry = Named::File(self);
+        // The permit runs under the folder's lock, right before the unlink.
+        let is_still_unfinished = || permit() && self.looks_unfinished_now() == Ok(true);
+        match self.volume.remove_exactly(entry, &entry.link(), &is_still_unfinished) {
+            Err(Error::NotFound | Error::PathNotFound) => Ok(false),
+            Err(Error::Unavailable) if !self.looks_unfinished_now()? => Ok(false),
+            removed => removed?.sync().map(|()| true),
+        }
+    }
+
+    fn looks_unfinished_now(&self) -> Result<bool> {
+        match identity::synced_facts(&self.file) {
+            Err(Error::NotFound) => Ok(false),
+            facts => Ok(looks_unfinished(&facts?)),
+        }
+    }
+}
+
+impl Volume {
+    pub(crate) fn knows_unfinished_files(&self) -> bool {
+        self.cluster().is_some_and(crate::Cluster::knows_unfinished_files)
+    }
+
+    /// Opens the files of a folder that look unfinished. It reads the attributes of every entry.
+    #[doc(hidden)]
+    pub fn unfinished_in(&self, folder: &SmbPath) -> Result<Vec<Handle>> {
+        let (directory, _) = self.directory(folder.names())?;
+        let mut files = Vec::new();
+        for name in directory.names()? {
+            let name = name?;
+            let opened = match identity::facts_at(&directory, &name) {
+                Ok(facts) if looks_unfinished(&facts) => self.open_for_request(&folder.join(&name), Case::Exact),
+                Ok(_) => continue,
+                Err(error) => Err(error),
+            };
+            match opened {
+                // The entry has gone since the listing, or is a special file by now.
+                Err(Error::NotFound | Error::Exists) => {}
+                opened => files.push(opened?.into_handle()),
+            }
+        }
+        Ok(files)
+    }
+}

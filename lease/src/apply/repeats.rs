@@ -1,0 +1,77 @@
+//! Carries out a [`RepeatCommand`].
+
+use std::sync::Arc;
+
+use super::Step;
+use crate::id::{FileKey, RequestId};
+use crate::intent::{Intent, NameChange, RepeatCommand, RequestKey};
+use crate::levels::REQUEST_KEYS_SINCE;
+use crate::limits::CHANGE_KEPT;
+use crate::outcome::{Outcome, Rejection};
+use crate::state::{Answer, Granted, Phase, Role};
+
+impl Step<'_> {
+    pub(super) fn carry_out_repeat(&mut self, id: RequestId, command: &RepeatCommand) -> Answer {
+        if self.state.rule_level() < REQUEST_KEYS_SINCE {
+            return Err(Rejection::InvalidParameter);
+        }
+        match command {
+            RepeatCommand::NoteDeletion(intent) => self.note_deletion(id, intent)?,
+            RepeatCommand::Claim { slot } => {
+                for (number, granted) in self.records_in(*slot) {
+                    self.state.set_intent(number, Some(Granted { is_claimed: true, ..granted }));
+                }
+            }
+            RepeatCommand::Take(key) => self.take_outcome(*key)?,
+            RepeatCommand::Forget { slot } => {
+                for (number, granted) in self.records_in(*slot) {
+                    self.forget_request(number, &granted);
+                }
+            }
+        }
+        Ok(Outcome::Noted)
+    }
+
+    fn records_in(&self, slot: u64) -> Vec<(u64, Granted)> {
+        self.state.intents_with(slot, Role::InSlot).map(|(number, granted)| (number, granted.clone())).collect()
+    }
+
+    fn note_deletion(&mut self, id: RequestId, intent: &Arc<Intent>) -> Result<(), Rejection> {
+        if intent.key.is_none() || intent.change != NameChange::Remove {
+            return Err(Rejection::InvalidParameter);
+        }
+        self.check_intent(id, intent)?;
+        self.state.check_session_of(intent)?;
+        self.state.make_room_for_intent(id.server)?;
+        self.add_intent(Some(id), Arc::clone(intent), Phase::Deleting(self.state.now().after(CHANGE_KEPT)));
+        Ok(())
+    }
+
+    /// Completes the records of requests to delete a file, which the table now has marked.
+    pub(super) fn confirm_deletions(&mut self, file: &FileKey) {
+        let noted = self.state.intents_about(file).filter_map(|(number, granted)| {
+            let Phase::Deleting(until) = granted.phase else { return None };
+            Some((number, Granted { phase: Phase::Done(until), ..granted.clone() }))
+        });
+        for (number, done) in noted.collect::<Vec<_>>() {
+            self.state.set_intent(number, Some(done));
+        }
+    }
+
+    fn take_outcome(&mut self, key: RequestKey) -> Result<(), Rejection> {
+        let decided = self.state.repeated_by(key).filter(|(_, granted)| granted.is_only_kept());
+        let (number, granted) = decided.ok_or(Rejection::InvalidParameter)?;
+        let intent = Intent::clone(&granted.intent).with_key(Some(key));
+        let taken = Granted { intent: intent.into(), is_claimed: false, ..granted.clone() };
+        self.state.set_intent(number, Some(taken));
+        Ok(())
+    }
+
+    /// An intent that is not decided yet goes on without its key.
+    fn forget_request(&mut self, number: u64, granted: &Granted) {
+        let intent = Intent::clone(&granted.intent).with_key(None);
+        let rest = (!granted.is_only_kept()).then(|| Granted { intent: intent.into(), is_claimed: false, ..granted.clone() });
+        self.state.set_intent(number, rest);
+        self.wake_behind_intent(number);
+    }
+}

@@ -1,0 +1,66 @@
+//! The keys by which the table knows a request that its client repeats (docs/repeats.md).
+
+use std::fmt;
+use std::sync::Arc;
+
+use super::Intent;
+use crate::id::{ClientGuid, SessionId};
+
+/// Identifies one request to rename, link or remove an entry.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RequestKey {
+    /// The client.
+    pub client: ClientGuid,
+    /// A hash of the user, the operation and its arguments. A repeat has the same.
+    pub hash: u64,
+    /// For NFS, a hash of the session, the slot and the sequence number. For SMB, a hash of the
+    /// user and the folder, because Linux sends one change at a time for a folder.
+    pub slot: u64,
+    /// The SMB session. Its client can repeat the request once this session has ended. NFS has none
+    /// here, because its client has to [claim](RepeatCommand::Claim) the request.
+    pub session: Option<SessionId>,
+}
+
+/// The table's knowledge of the first try of a repeated request.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EarlierTry {
+    /// The change is under way, or a node has yet to look at the storage for it.
+    Undecided,
+    /// The storage has the change.
+    Done,
+}
+
+/// A server's request about the record of a client's request. The answer is `Noted`.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RepeatCommand {
+    /// Records a removal that goes through a mark for deletion, and so has no intent of its own.
+    /// It counts as done once an open of the marked file is closed.
+    NoteDeletion(Arc<Intent>),
+    /// An NFS client has sent the request in this slot again, so it has got no reply.
+    Claim {
+        /// See [`RequestKey::slot`].
+        slot: u64,
+    },
+    /// A repeat takes the outcome of its first try. The record gets the repeat's key, so that only
+    /// a repeat of the repeat can take it again. `InvalidParameter` if there is no such outcome.
+    Take(RequestKey),
+    /// The client will not repeat the request in this slot.
+    Forget {
+        /// See [`RequestKey::slot`].
+        slot: u64,
+    },
+}
+
+impl fmt::Display for RepeatCommand {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            RepeatCommand::NoteDeletion(intent) => write!(f, "note the request to {intent}"),
+            RepeatCommand::Claim { slot } => write!(f, "claim the request in slot {slot:x}"),
+            RepeatCommand::Take(key) => write!(f, "take the outcome of request {:x} of {}", key.hash, key.client),
+            RepeatCommand::Forget { slot } => write!(f, "forget the request in slot {slot:x}"),
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! The records by which a repeated change of names finds its first try.
+
+use std::sync::Arc;
+
+use super::intents::{answers, entry, is_parked, rename};
+use super::snapshot::records;
+use super::world::{World, client, file};
+use crate::{
+    Access, Command, EarlierTry, FileId, Intent, IntentCommand, NameChange, Open, Outcome, REQUEST_KEYS_SINCE, Rejection,
+    RepeatCommand, RequestKey, SessionId, Settlement, State,
+};
+
+const OF_NFS: RequestKey = RequestKey { client: crate::ClientGuid::from_u128(1), hash: 7, slot: 1, session: None };
+
+fn of_smb(session: SessionId) -> RequestKey {
+    RequestKey { client: client(1), session: Some(session), ..OF_NFS }
+}
+
+impl World {
+    fn repeat(&mut self, server: u64, command: RepeatCommand) -> Result<Outcome, Rejection> {
+        answers(&self.act(server, IntentCommand::Repeat(command)).1).remove(0)
+    }
+
+    fn rename_with(&mut self, key: RequestKey, settlement: Settlement) {
+        let intent = self.standing(1, rename(1, None).with_key(Some(key)));
+        self.settle(1, intent, settlement);
+    }
+
+    /// The table has to be the same after a snapshot.
+    fn check_snapshot(&self) {
+        assert_eq!(State::restore(records(&self.state)).unwrap().digest_sum(), self.state.digest_sum());
+    }
+}
+
+#[test]
+fn keys_need_their_rule_level() {
+    let mut world = World::under(REQUEST_KEYS_SINCE - 1);
+    assert_eq!(world.repeat(1, RepeatCommand::Claim { slot: 1 }), Err(Rejection::InvalidParameter));
+    assert_eq!(answers(&world.intend(1, rename(1, None).with_key(Some(OF_NFS))).1), [Err(Rejection::InvalidParameter)]);
+}
+
+#[test]
+fn an_nfs_request_is_a_repeat_only_after_a_claim_and_only_once() {
+    let mut world = World::under(REQUEST_KEYS_SINCE);
+    world.rename_with(OF_NFS, Settlement::Done);
+    let second = RequestKey { slot: 2, ..OF_NFS };
+    assert_eq!(world.state.earlier_try(second), None);
+    world.repeat(2, RepeatCommand::Claim { slot: OF_NFS.slot }).unwrap();
+    world.check_snapshot();
+    assert_eq!(world.state.earlier_try(second), Some(EarlierTry::Done));
+    assert_eq!(world.state.earlier_try(RequestKey { client: client(2), ..second }), None);
+    assert_eq!(world.repeat(2, RepeatCommand::Take(second)), Ok(Outcome::Noted));
+    assert_eq!(world.repeat(2, RepeatCommand::Take(second)), Err(Rejection::InvalidParameter));
+    // The reply to the repeat gets lost too.
+    world.repeat(1, RepeatCommand::Claim { slot: second.slot }).unwrap();
+    assert_eq!(world.state.earlier_try(RequestKey { slot: 3, ..OF_NFS }), Some(EarlierTry::Done));
+}
+
+#[test]
+fn an_smb_request_is_a_repeat_only_in_a_later_session_and_until_it_is_forgotten() {
+    let mut world = World::under(REQUEST_KEYS_SINCE);
+    let first = world.session(1, 1, 1);
+    world.rename_with(of_smb(first), Settlement::Done);
+    assert_eq!(world.state.earlier_try(of_smb(first)), None);
+    world.outcome(1, Command::EndSession { session: first }).unwrap();
+    let second = world.session(2, 1, 2);
+    assert_eq!(world.state.earlier_try(of_smb(second)), Some(EarlierTry::Done));
+    world.repeat(2, RepeatCommand::Forget { slot: OF_NFS.slot }).unwrap();
+    assert_eq!(world.state.earlier_try(of_smb(second)), None);
+    let late = rename(1, None).with_key(Some(of_smb(first)));
+    assert_eq!(answers(&world.intend(1, late).1), [Err(Rejection::NoSuchSession)]);
+}
+
+#[test]
+fn a_change_in_doubt_holds_its_file_until_a_node_has_looked() {
+    for done in [false, true] {
+        let mut world = World::under(REQUEST_KEYS_SINCE);
+        let rival = world.session(2, 2, 1);
+        world.rename_with(OF_NFS, Settlement::Unknown);
+        world.repeat(2, RepeatCommand::Claim { slot: OF_NFS.slot }).unwrap();
+        assert_eq!(world.state.earlier_try(OF_NFS), Some(EarlierTry::Undecided));
+        assert!(is_parked(&world.ask(2, Command::Open(entry(rival, 1)))));
+        world.check_snapshot();
+        let (number, _) = world.state.doubts().next().unwrap();
+        let answered = answers(&world.act(2, IntentCommand::Resolve { number, done }).1);
+        assert!(answered.iter().any(|answer| matches!(answer, Ok(Outcome::Opened { .. }))), "{answered:?}");
+        assert_eq!(world.state.earlier_try(OF_NFS), done.then_some(EarlierTry::Done));
+    }
+}
+
+#[test]
+fn a_deletion_by_a_mark_is_done_only_if_its_open_was_granted() {
+    for is_granted in [false, true] {
+        let mut world = World::under(REQUEST_KEYS_SINCE);
+        let first = world.session(1, 1, 1);
+        let removal = Intent::new(file(1), "d\\1".into(), FileId::from_u128(100), NameChange::Remove).with_key(Some(of_smb(first)));
+        let note = RepeatCommand::NoteDeletion(Arc::new(removal));
+        world.repeat(1, note.clone()).unwrap();
+        world.check_snapshot();
+        if is_granted {
+            world.open_id(1, Open { access: Access(Access::DELETE), delete_on_close: true, ..entry(first, 1) });
+        }
+        world.ask(1, Command::EndSession { session: first });
+        assert_eq!(world.state.earlier_try(of_smb(SessionId::new(99))), is_granted.then_some(EarlierTry::Done));
+        assert_eq!(world.repeat(1, note), Err(Rejection::NoSuchSession));
+    }
+}
+
+#[test]
+fn each_command_is_read_as_it_was_written() {
+    let key = of_smb(SessionId::new(u64::MAX));
+    let intent = Arc::new(rename(1, Some(2)).with_key(Some(key)));
+    let commands = [
+        RepeatCommand::NoteDeletion(Arc::clone(&intent)),
+        RepeatCommand::Claim { slot: u64::MAX },
+        RepeatCommand::Take(OF_NFS),
+        RepeatCommand::Forget { slot: 0 },
+    ];
+    for command in commands.map(IntentCommand::Repeat).into_iter().chain([IntentCommand::Intend(intent)]) {
+        assert_eq!(IntentCommand::from_bytes(&command.to_bytes()), Some(command));
+    }
+}
