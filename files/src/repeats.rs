@@ -1,4 +1,4 @@
-//! Recognises a change of names that Linux' SMB client repeats after a failover (docs/names.md).
+//! Recognises a change of names that Linux' SMB client repeats after a failover (docs/repeats.md).
 //!
 //! The log never has a change that a node has answered early. So each node remembers the changes of
 //! its own clients, and a change that no living node knows is taken for one of the lost node.

@@ -72,7 +72,7 @@ def parser(description: str) -> argparse.ArgumentParser:
     group.add_argument("--kills", type=int, metavar="SECONDS", help="also kill nodes under load for so long")
     group.add_argument("--torture", action="store_true", help="also run smbtorture's lease, oplock, lock and durable suites")
 
-    group = flags.add_argument_group("history/trial, history/linux and rolling/linux (docs/history.md)")
+    group = flags.add_argument_group("history/trial, history/linux, rolling/linux and once/sweep (docs/history.md)")
     group.add_argument("--seconds", type=int, metavar="N", help="how long faults strike on each storage; by default 60")
     group.add_argument("--shares", type=words, metavar="NAMES", help="only these kinds of share")
     group.add_argument("--workloads", type=words, metavar="NAMES", help="only these workloads of `tenure chaos --files`")

@@ -167,7 +167,9 @@ class Smb(Connection):
         while any(number not in self.answers for number in numbers):
             self.take_message()
         answers = [self.answers.pop(number) for number in numbers]
-        return [successful(answer) for answer in answers][0]
+        for answer in answers:
+            successful(answer)
+        return answers[0]
 
     def take_message(self) -> None:
         message = self.message()

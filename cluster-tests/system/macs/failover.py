@@ -12,6 +12,7 @@ from harness.raw import outcome
 from harness.raw_smb import (
     MAY_LOOK,
     MAY_WRITE,
+    NEW,
     OPEN,
     OPEN_OR_NEW,
     H,
@@ -122,3 +123,16 @@ def check_a_returning_client_waits_for_its_share() -> None:
         away.rename(host)
         connected.result()
         second.put("back")
+
+
+def check_a_create_is_repeated_without_the_replay_flag() -> None:
+    with administered() as cluster:
+        host = cluster.open_share("plain")
+        first = mac(cluster, 3, "plain")
+        asked = durable_lease(R | W | H)
+        first.open("copy", MAY_WRITE, NEW, asked)
+        with cluster.fault("kill", 3):
+            second = mac(cluster, 2, "plain", first)
+            second.write(second.open("copy", MAY_WRITE, NEW, asked))
+        equal((host / "copy").read_text(), "new")
+        equal(outcome(second.open, "copy", MAY_WRITE, NEW, durable_lease(R | W | H)), "NAME_COLLISION")

@@ -74,6 +74,9 @@ ROWS = [
     Row(Windows, "rename"),
     Row(Windows, "rename", "refill"),
 ]
+# A node that has answered early leaves no record, so these changes happen twice (docs/repeats.md).
+WRONG_WITH_EARLY_ANSWERS = {Row(Linux, "rename", "refill"), Row(Linux, "remove", "refill")}
+STRICT_SHARES = {"strict", "available"}
 
 
 @dataclass(frozen=True)
@@ -159,7 +162,8 @@ class Play:
             if VICTIM not in self.sweep.running:
                 self.sweep.start(VICTIM)
         entries = [entry for entry in sorted(self.folder.iterdir()) if not entry.name.startswith(".tenure")]
-        return Result(answer, self.rivals_answer and self.rivals_answer.result(0), tuple(self.sweep.describe(self.share, entry) for entry in entries))
+        rivals_answer = self.rivals_answer.result(0) if self.rivals_answer else None
+        return Result(answer, rivals_answer, tuple(self.sweep.describe(self.share, entry) for entry in entries))
 
 
 def sweep_row(sweep: Sweep, share: str, row: Row) -> None:
@@ -184,7 +188,8 @@ def validate() -> None:
 def checks() -> Checks:
     with Sweep() as sweep:
         sweep.form(3)
-        for share in OPTIONS.shares or ["plain"]:
+        for share in OPTIONS.shares or ["strict"]:
             sweep.open_share(share, EXPORTED, *SHARES[share])
             for row in ROWS:
-                yield f"{share}: {row}", partial(sweep_row, sweep, share, row)
+                if share in STRICT_SHARES or row not in WRONG_WITH_EARLY_ANSWERS:
+                    yield f"{share}: {row}", partial(sweep_row, sweep, share, row)

@@ -1,4 +1,4 @@
-//! Answers an exclusive creation that Linux' SMB client repeats after a failover (docs/names.md).
+//! Answers an exclusive creation that Linux' SMB client repeats after a failover (docs/repeats.md).
 //!
 //! Each file and folder that such a request makes gets a mark of its client. Linux refuses a second
 //! creation itself while it knows the name, so a request for a marked entry is a repeat.

@@ -21,6 +21,7 @@ mod rename;
 mod restore;
 mod short;
 mod streams;
+mod unfinished;
 
 use std::path::Path;
 

@@ -1,0 +1,78 @@
+"""A new request is carried out, although it equals one from before a failover."""
+
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from harness.cluster import EXPORTED, put
+from harness.host import equal
+from harness.raw_smb import MAY_WRITE, OPEN_OR_NEW
+
+from once.clients import Linux, NfsClient, Place
+from once.sweep import NEXT, SHARES, VICTIM, Sweep
+
+# A node sees within this time that TCP has delivered a reply.
+DELIVERY_SEEN_SECONDS = 4
+PLACE = Place("alice", "strict", "folder", VICTIM)
+
+
+@contextmanager
+def rotated_folder() -> Iterator[tuple[Sweep, Path]]:
+    """The folder has the file `old`. In the end `new` must have the text `second`."""
+    with Sweep() as cluster:
+        cluster.form(3)
+        folder = put(cluster.open_share(PLACE.share, EXPORTED, *SHARES[PLACE.share]) / PLACE.folder, None)
+        put(folder / "old", "first")
+        yield cluster, folder
+        equal({entry.name: entry.read_text() for entry in folder.iterdir()}, {"new": "second"})
+
+
+def check_nfs_has_not_sent_it_in_its_old_slot() -> None:
+    with rotated_folder() as (cluster, folder):
+        client = NfsClient(PLACE)
+        client.rename()
+        cluster.kill(VICTIM)
+        put(folder / "old", "second")
+        client.move_to(NEXT)
+        client.rename()
+
+
+def check_tcp_has_delivered_the_first_reply() -> None:
+    with rotated_folder() as (cluster, folder):
+        client = Linux(PLACE)
+        client.rename()
+        time.sleep(DELIVERY_SEEN_SECONDS)
+        cluster.kill(VICTIM)
+        put(folder / "old", "second")
+        client.move_to(NEXT)
+        client.rename()
+
+
+def check_linux_has_made_a_file_in_between() -> None:
+    for is_made_first in (False, True):
+        with rotated_folder() as (cluster, _):
+            client = Linux(PLACE)
+            client.rename()
+            if is_made_first:
+                save(client)
+            cluster.kill(VICTIM)
+            client.move_to(NEXT)
+            if not is_made_first:
+                save(client)
+            client.rename()
+
+
+def save(client: Linux) -> None:
+    with client.smb.opened(client.path("old"), MAY_WRITE, OPEN_OR_NEW) as file:
+        client.smb.write(file, b"second")
+
+
+def check_a_users_sticky_file_opens() -> None:
+    with Sweep() as cluster:
+        cluster.form(3)
+        folder = put(cluster.open_share(PLACE.share, EXPORTED, *SHARES[PLACE.share]) / PLACE.folder, None)
+        put(folder / "old", "", 0o1644)
+        Linux(Place("alice", PLACE.share, PLACE.folder, NEXT)).create()
+        Linux(PLACE).overwrite()
+        equal((folder / "old").read_text(), "alice")

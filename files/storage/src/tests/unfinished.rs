@@ -1,0 +1,116 @@
+//! New files that have the sticky bit until they have their permissions.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::sync::Arc;
+
+use lease::FileKey;
+
+use super::*;
+use crate::metadata::acl::{Acl, AclTag};
+use crate::{
+    Cluster, ClusterLock, CreationState, Extra, HostView, Mount, NewFile, PATH_BYTES_MAX, Setting, UnixChange, UnixRights,
+};
+
+#[derive(Debug)]
+struct Nodes {
+    marks_files: bool,
+}
+
+impl Cluster for Nodes {
+    fn lock(&self, _: FileKey, _: bool) -> Result<Box<dyn ClusterLock>> {
+        Ok(Box::new(true))
+    }
+
+    fn path_bytes_max(&self) -> usize {
+        PATH_BYTES_MAX
+    }
+
+    fn is_upgraded(&self) -> bool {
+        true
+    }
+
+    fn knows_unfinished_files(&self) -> bool {
+        self.marks_files
+    }
+}
+
+fn served(share: &Share, view: HostView, marks_files: bool) -> Volume {
+    let setting = Setting {
+        mount: Arc::new(Mount::new(false, false)),
+        cluster: Some(Arc::new(Nodes { marks_files })),
+        follow_symlinks: false,
+    };
+    Volume::open_as(share.host(), VolumeId::new(1), setting, view).expect("a volume")
+}
+
+fn put_on_host(share: &Share, name: &str, text: &str, mode: u32) {
+    fs::write(share.host().join(name), text).expect("written");
+    fs::set_permissions(share.host().join(name), Permissions::from_mode(mode)).expect("a mode");
+}
+
+fn with_named_user(mode: u32) -> Acl {
+    let mut acl = Acl::of_mode(mode);
+    acl.0.extend([(AclTag::User(1234), 6), (AclTag::Mask, mode >> 3 & 7)]);
+    acl.0.sort();
+    acl
+}
+
+#[test]
+fn a_marked_file_ends_with_the_permissions_of_an_unmarked_one() {
+    let share = Share::new();
+    let volumes = [false, true].map(|marks_files| served(&share, HostView::Unix, marks_files));
+    let inheriting = mkdir(&volumes[0], "inheriting");
+    let acls = Some((Acl::of_mode(0o777), with_named_user(0o775)));
+    inheriting.change_unix_rights(|_| Ok(UnixChange { acls, ..UnixChange::default() })).expect("a default ACL");
+    mkdir(&volumes[0], "plain");
+    let mut names = 0..;
+    for (folder, mode) in
+        ["plain", "inheriting"].into_iter().flat_map(|folder| [0, 0o200, 0o444, 0o666, 0o755].map(|mode| (folder, mode)))
+    {
+        let described = UnixChange { descriptor: b"\x01an ACL".to_vec(), ..UnixChange::default() };
+        let changes = [
+            UnixChange::default(),
+            described.clone(),
+            UnixChange { mode: Some(mode), ..described.clone() },
+            UnixChange { acls: Some((Acl::of_mode(mode), Acl::default())), ..described.clone() },
+            UnixChange { acls: Some((with_named_user(mode), Acl::default())), mode: Some(mode), ..described },
+        ];
+        for rights in changes {
+            let [unmarked, marked] = [&volumes[0], &volumes[1]].map(|volume| {
+                let name = path(&format!("{folder}\\{}", names.next().unwrap()));
+                let new = NewFile { mode, rights: rights.clone() };
+                let made = volume.create_as(&name, Kind::File, Attributes::ARCHIVE, |_| Ok(new)).expect("made");
+                UnixRights::decode(&made.extra(Extra::SecurityDescriptor).expect("read"))
+            });
+            assert_eq!(marked, unmarked, "{folder}, mode {mode:o}, {rights:?}");
+        }
+    }
+}
+
+#[test]
+fn only_an_empty_sticky_file_that_its_owner_cannot_execute_looks_unfinished() {
+    let share = Share::new();
+    let volume = served(&share, HostView::Windows, true);
+    create(&volume, "finished");
+    put_on_host(&share, "left", "", 0o1644);
+    put_on_host(&share, "written", "text", 0o1644);
+    put_on_host(&share, "open-to-all", "", 0o1777);
+    let found = volume.unfinished_in(&path("")).expect("listed");
+    assert_eq!(found.iter().map(Handle::path).collect::<Vec<_>>(), [path("left")]);
+    assert_eq!(found[0].await_creation(), Ok(CreationState::NoMaker));
+    assert!(!open(&served(&share, HostView::Windows, false), "left").expect("opened").looked_unfinished());
+}
+
+#[test]
+fn a_file_that_was_written_meanwhile_is_not_removed() {
+    let share = Share::new();
+    let volume = served(&share, HostView::Windows, true);
+    for (text, is_removed) in [("text", false), ("", true)] {
+        put_on_host(&share, "file", "", 0o1644);
+        let handle = open(&volume, "file").expect("opened");
+        fs::write(share.host().join("file"), text).expect("written");
+        assert_eq!(handle.remove_unfinished(&|| true), Ok(is_removed));
+        assert_eq!(share.host().join("file").exists(), !is_removed);
+    }
+}
