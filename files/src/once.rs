@@ -4,10 +4,12 @@
 //! The front end gives the request a key, and the table keeps the outcome under that key. A repeat
 //! looks the key up before it touches a name.
 
+mod early;
+
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{EarlierTry, IntentCommand, NameChange, REQUEST_KEYS_SINCE, Rejection, RepeatCommand, RequestKey};
+use lease::{EarlierTry, Intent, IntentCommand, NameChange, REQUEST_KEYS_SINCE, Rejection, RepeatCommand, RequestKey};
 use storage::Handle;
 use tenure_boxed::boxed;
 use tenure_sdk::{CallError, PendingCall};
@@ -40,10 +42,13 @@ impl Service {
     }
 
     /// Tells the table, with the next request, that the client will not repeat the request in this
-    /// slot.
+    /// slot. None if the request was answered early, and the table has not heard of it.
     #[doc(hidden)]
-    pub fn forget_request(&self, slot: u64) -> Result<PendingCall> {
-        Ok(self.table.defer_repeat_command(RepeatCommand::Forget { slot })?)
+    pub fn forget_request(&self, slot: u64) -> Result<Option<PendingCall>> {
+        if self.table.with_custodian(|custodian, _| custodian.take_unconfirmed(slot, |_| true)).flatten().is_some() {
+            return Ok(None);
+        }
+        Ok(Some(self.table.defer_repeat_command(RepeatCommand::Forget { slot })?))
     }
 
     async fn ask_about_repeat(&self, command: RepeatCommand) -> std::result::Result<(), CallError> {
@@ -57,18 +62,37 @@ impl Caller<'_> {
     #[doc(hidden)]
     #[boxed]
     pub async fn has_request_in(&self, slot: u64) -> Result<bool> {
+        self.record_change_of_earlier_session(slot).await?;
         self.service.read_since_start(self.session, move |state| state.has_request_in(slot)).await
+    }
+
+    /// Gives the table the early change in this slot, if the client has made it through this node
+    /// in an earlier session.
+    async fn record_change_of_earlier_session(&self, slot: u64) -> Result<()> {
+        let is_earlier = |key: RequestKey| key.session != Some(self.session);
+        match self.service.table.with_custodian(|custodian, _| custodian.take_unconfirmed(slot, is_earlier)).flatten() {
+            Some(change) => Ok(self.service.ask_about_repeat(RepeatCommand::NoteDone(change)).await?),
+            None => Ok(()),
+        }
     }
 
     /// Records the request before it marks its file for deletion. The table orders that deletion
     /// itself, so no intent carries the request's key.
     pub(crate) fn note_deletion(&mut self, share: &Share, handle: &Arc<Handle>) -> Result<()> {
-        let Some(key) = self.waiter.request_key().filter(|_| handle.stream_name().is_none()) else { return Ok(()) };
-        let entry = Entry::File(Arc::clone(handle));
-        let intent = share.intent(&entry, &entry.named().link(), NameChange::Remove).with_key(Some(key));
+        let Some(intent) = self.keyed_removal(share, handle) else { return Ok(()) };
         self.waiter.note_key_sent();
         drop(self.service.table.defer_repeat_command(RepeatCommand::NoteDeletion(intent.into()))?);
         Ok(())
+    }
+
+    /// The removal of a file, with the request's key. None if the request has no key.
+    pub(crate) fn keyed_removal(&self, share: &Share, handle: &Arc<Handle>) -> Option<Intent> {
+        let key = self.waiter.request_key()?;
+        if handle.stream_name().is_some() {
+            return None;
+        }
+        let entry = Entry::File(Arc::clone(handle));
+        Some(share.intent(&entry, &entry.named().link(), NameChange::Remove).with_key(Some(key)))
     }
 
     /// Waits until the table knows the outcome of the request's first try, if it had one.
@@ -96,6 +120,7 @@ impl Share {
     pub async fn was_done_before(&self, caller: &mut Caller<'_>) -> Result<bool> {
         let Some(key) = caller.waiter.request_key() else { return Ok(false) };
         caller.enter(self)?;
+        caller.record_change_of_earlier_session(key.slot).await?;
         if caller.await_earlier_try(key).await?.is_none() {
             return Ok(false);
         }

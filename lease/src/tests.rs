@@ -9,6 +9,7 @@ mod chosen_id;
 mod containment;
 mod custody;
 mod delegations;
+mod early_changes;
 mod fencing;
 mod firm;
 mod foreign;

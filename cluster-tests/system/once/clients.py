@@ -198,6 +198,10 @@ class Windows(SmbClient):
         self.request(lambda: [(raw_smb.SET, setting(file, raw_smb.RENAME, new_name(self.path("new"), True)))])
         self.smb.close(file)
 
+    def rotate(self) -> None:
+        self.rename()
+        self.refill()
+
 
 class Linux(SmbClient):
     """Linux changes a name in one compound. It repeats a request without the replay flag."""

@@ -10,19 +10,20 @@ from harness.host import equal
 from harness.raw_smb import MAY_WRITE, OPEN_OR_NEW
 
 from once.clients import Linux, NfsClient, Place
-from once.sweep import NEXT, SHARES, VICTIM, Sweep
+from once.sweep import NEXT, RIVAL, SHARES, VICTIM, Sweep
 
 # A node sees within this time that TCP has delivered a reply.
 DELIVERY_SEEN_SECONDS = 4
 PLACE = Place("alice", "strict", "folder", VICTIM)
+WITH_EARLY_ANSWERS = Place("alice", "plain", "folder", VICTIM)
 
 
 @contextmanager
-def rotated_folder() -> Iterator[tuple[Sweep, Path]]:
+def rotated_folder(place: Place = PLACE) -> Iterator[tuple[Sweep, Path]]:
     """The folder has the file `old`. In the end `new` must have the text `second`."""
     with Sweep() as cluster:
         cluster.form(3)
-        folder = put(cluster.open_share(PLACE.share, EXPORTED, *SHARES[PLACE.share]) / PLACE.folder, None)
+        folder = put(cluster.open_share(place.share, EXPORTED, *SHARES[place.share]) / place.folder, None)
         put(folder / "old", "first")
         yield cluster, folder
         equal({entry.name: entry.read_text() for entry in folder.iterdir()}, {"new": "second"})
@@ -61,6 +62,32 @@ def check_linux_has_made_a_file_in_between() -> None:
             if not is_made_first:
                 save(client)
             client.rename()
+
+
+def check_only_the_first_change_after_an_early_one_spares_a_newer_file() -> None:
+    with rotated_folder(WITH_EARLY_ANSWERS) as (cluster, folder):
+        rival = Linux(Place("bob", WITH_EARLY_ANSWERS.share, WITH_EARLY_ANSWERS.folder, RIVAL))
+        client = Linux(WITH_EARLY_ANSWERS)
+        client.use_folder()
+        client.rename()
+        cluster.kill(VICTIM)
+        save(rival)
+        client.move_to(NEXT)
+        client.rename()
+        equal((folder / "new").read_text(), "first")
+        client.rename()
+
+
+def check_an_earlier_file_is_renamed_after_an_early_change() -> None:
+    with rotated_folder(WITH_EARLY_ANSWERS) as (cluster, folder):
+        client = Linux(WITH_EARLY_ANSWERS)
+        client.use_folder()
+        client.remove()
+        save(client)
+        cluster.kill(VICTIM)
+        client.move_to(NEXT)
+        client.rename()
+        assert not (folder / "old").exists()
 
 
 def save(client: Linux) -> None:

@@ -3,6 +3,9 @@
 The crash points lie before and after each call that changes the folder, and before the reply. The
 answers and the folder must then equal those of a run without a kill. With a rival, either order of
 the two clients will do.
+
+`--faults` adds two more faults. In a stall the node lives, and its call lands after the client has
+moved. After an EIO the operation may also fail, if it leaves the folder as it was.
 """
 
 import itertools
@@ -10,11 +13,13 @@ import os
 import socket
 import stat
 import struct
+import time
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from threading import Thread
 
 from harness import raw_smb
 from harness.cluster import EXPORTED, Cluster, put
@@ -33,7 +38,7 @@ from once.clients import (
     nfs_port,
     patiently,
 )
-from once.tracer import Kill, Trace, Tracer, peer_of
+from once.tracer import Fault, Kind, Trace, Tracer, peer_of
 
 RIVAL, NEXT, VICTIM = 1, 2, 3
 SHARES = {
@@ -46,6 +51,10 @@ SHARES = {
 RIVAL_SECONDS = 3
 # A node sends its deferred log entries within this time.
 DEFERRED_SECONDS = 0.05
+# A stalled call hangs so long. The rival and the repeat begin meanwhile.
+STALL_SECONDS = 1
+# The node makes its further calls for that request within this time.
+LATE_CALLS_SECONDS = 0.3
 OWNER_AND_DACL = 5
 
 
@@ -71,12 +80,10 @@ ROWS = [
     *rows(NfsClient, "create", "save", "mkdir", "symlink", "link", "rename", "remove"),
     *rows(Linux, "create", "save", "mkdir", "link", "rename", "remove"),
     *rows(Windows, "create", "save", "create_private", "overwrite"),
+    Row(Windows, "overwrite", "rotate"),
     Row(Windows, "rename"),
     Row(Windows, "rename", "refill"),
 ]
-# A node that has answered early leaves no record, so these changes happen twice (docs/repeats.md).
-WRONG_WITH_EARLY_ANSWERS = {Row(Linux, "rename", "refill"), Row(Linux, "remove", "refill")}
-STRICT_SHARES = {"strict", "available"}
 
 
 @dataclass(frozen=True)
@@ -121,8 +128,8 @@ class Sweep(Cluster):
 class Play:
     """One run of a row in a new folder."""
 
-    def __init__(self, sweep: Sweep, share: str, row: Row, kill: Kill | None = None) -> None:
-        self.sweep, self.share, self.row, self.kill = sweep, share, row, kill
+    def __init__(self, sweep: Sweep, share: str, row: Row, fault: Fault | None = None) -> None:
+        self.sweep, self.share, self.row, self.fault = sweep, share, row, fault
         self.folder = put(sweep.root / share / f"case{next(sweep.numbers)}", None)
         put(self.folder / "old", "first", 0o666)
         self.rival = row.kind(Place("bob", share, self.folder.name, RIVAL)) if row.rivalry else None
@@ -130,17 +137,21 @@ class Play:
         self.client.before, self.client.after = self.begin_trace, self.end_trace
         self.rivals_answer: Future[str] | None = None
         self.points: list[str] = []
+        self.injector: Thread | None = None
 
     def begin_trace(self, connection: socket.socket) -> None:
-        self.sweep.tracer.trace = Trace(self.sweep.running[VICTIM].pid, self.folder, peer_of(connection), self.kill)
+        disconnect = partial(connection.shutdown, socket.SHUT_RDWR)
+        self.sweep.tracer.trace = Trace(self.sweep.running[VICTIM].pid, self.folder, peer_of(connection), self.fault, disconnect)
 
     def end_trace(self) -> int | None:
         trace, self.sweep.tracer.trace = self.sweep.tracer.trace, None
         assert trace
         self.points = trace.points
-        if not trace.has_killed:
+        self.injector = trace.injector
+        if not trace.injector or not self.fault or self.fault.kind is Kind.EIO:
             return None
-        self.sweep.running.pop(VICTIM).wait(PATIENCE)
+        if self.fault.kind is Kind.KILL:
+            self.sweep.running.pop(VICTIM).wait(PATIENCE)
         self.let_rival_act(RIVAL_SECONDS)
         return NEXT
 
@@ -156,40 +167,59 @@ class Play:
             self.client.use_folder()
             answer = outcome(getattr(self.client, self.row.operation))
             self.let_rival_act()
+            if self.injector and self.fault and self.fault.kind is Kind.STALL:
+                self.injector.join()
+                time.sleep(LATE_CALLS_SECONDS)
         finally:
             for client in filter(None, (self.client, self.rival)):
                 client.leave()
             if VICTIM not in self.sweep.running:
                 self.sweep.start(VICTIM)
-        entries = [entry for entry in sorted(self.folder.iterdir()) if not entry.name.startswith(".tenure")]
         rivals_answer = self.rivals_answer.result(0) if self.rivals_answer else None
-        return Result(answer, rivals_answer, tuple(self.sweep.describe(self.share, entry) for entry in entries))
+        return Result(answer, rivals_answer, self.entries())
+
+    def entries(self) -> tuple[str, ...]:
+        entries = [entry for entry in sorted(self.folder.iterdir()) if not entry.name.startswith(".tenure")]
+        return tuple(self.sweep.describe(self.share, entry) for entry in entries)
 
 
-def sweep_row(sweep: Sweep, share: str, row: Row) -> None:
+def faults_at(points: list[str], kind: Kind) -> list[Fault]:
+    numbers = range(len(points))
+    if kind is Kind.STALL:
+        return [Fault(kind, number, STALL_SECONDS) for number in numbers]
+    if kind is Kind.EIO:
+        return [Fault(kind, number) for number in numbers if points[number].startswith("before") and points[number] != "before the reply"]
+    paused = numbers if OPTIONS.rounds > 1 else numbers[-1:]
+    return [Fault(kind, number) for number in numbers] + [Fault(kind, number, DEFERRED_SECONDS) for number in paused]
+
+
+def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
     first = Play(sweep, share, row)
+    untouched = first.entries()
     allowed = [first.run(), *([Play(sweep, share, row).run(is_rival_first=True)] if row.rivalry else [])]
     assert allowed[0].answer == "OK", f"the operation fails without a kill: {allowed[0]}"
     assert len(first.points) > 1, f"the tracer has seen no change: {first.points}"
-    kills = [Kill(point) for point in range(len(first.points))]
-    paused = kills if OPTIONS.rounds > 1 else kills[-1:]
     wrong = []
-    for kill in kills + [Kill(kill.point, DEFERRED_SECONDS) for kill in paused]:
-        play = Play(sweep, share, row, kill)
-        if (result := play.run()) not in allowed:
-            wrong.append(f"{play.points[-1]} (point {kill.point}, pause {kill.pause} s): {result}")
-    assert not wrong, "\n".join([f"{len(wrong)} kills change the result, which has to be one of", *map(str, allowed), "but it is after a kill", *wrong])
+    for fault in faults_at(first.points, kind):
+        play = Play(sweep, share, row, fault)
+        result = play.run()
+        has_failed_cleanly = kind is Kind.EIO and result.answer != "OK" and result.entries == untouched
+        if result not in allowed and not has_failed_cleanly:
+            wrong.append(f"{play.points[-1]} (point {fault.point}, pause {fault.pause} s): {result}")
+    assert not wrong, "\n".join([f"{len(wrong)} faults change the result, which has to be one of", *map(str, allowed), "but it is", *wrong])
 
 
 def validate() -> None:
     require_known("--shares", OPTIONS.shares, SHARES)
+    require_known("--faults", OPTIONS.faults, [kind.value for kind in Kind])
 
 
 def checks() -> Checks:
     with Sweep() as sweep:
         sweep.form(3)
-        for share in OPTIONS.shares or ["strict"]:
+        for share in OPTIONS.shares or ["plain"]:
             sweep.open_share(share, EXPORTED, *SHARES[share])
-            for row in ROWS:
-                if share in STRICT_SHARES or row not in WRONG_WITH_EARLY_ANSWERS:
-                    yield f"{share}: {row}", partial(sweep_row, sweep, share, row)
+            for kind, row in itertools.product(map(Kind, OPTIONS.faults or ["kill"]), ROWS):
+                # A failed call is over before a rival could act.
+                if kind is not Kind.EIO or not row.rivalry:
+                    yield f"{share}, {kind.value}: {row}", partial(sweep_row, sweep, share, row, kind)

@@ -1,10 +1,12 @@
-"""Kills a node at a chosen system call, on x86-64.
+"""Injects a fault at a chosen system call of a node, on x86-64.
 
-A seccomp filter shows the node's calls to this process, which lets each go on or kills the node.
+A seccomp filter shows the node's calls to this process, which decides what happens to each.
 The filter names the calls that it skips, so a call that a later version adds is traced too.
 """
 
 import contextlib
+import enum
+import errno
 import fcntl
 import os
 import select
@@ -14,6 +16,7 @@ import struct
 import sys
 import threading
 import time
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -50,11 +53,22 @@ os.execv(sys.argv[2], sys.argv[2:])
 """
 
 
-@dataclass
-class Kill:
-    """The crash point with this number, counted from 0. A pause lets deferred log entries commit first."""
+class Kind(enum.Enum):
+    # The node dies.
+    KILL = "kill"
+    # The call hangs, and the client gives its connection up. The node lives on.
+    STALL = "stall"
+    # The call fails with EIO, and changes nothing.
+    EIO = "eio"
 
+
+@dataclass
+class Fault:
+    """A fault at the crash point with this number, counted from 0."""
+
+    kind: Kind
     point: int
+    # The seconds for which the call hangs first. The node's other threads go on meanwhile.
     pause: float = 0
 
 
@@ -66,11 +80,14 @@ class Trace:
     folder: Path
     # The node's end of the client's connection, as /proc shows it.
     connection: str
-    kill: Kill | None
+    fault: Fault | None
+    # Ends the client's connection.
+    disconnect: Callable[[], None]
     points: list[str] = field(default_factory=list)
     # The change after which the node has made no traced call yet.
     last_change: str | None = None
-    has_killed: bool = False
+    # The thread that injects the fault, once the request has reached its point.
+    injector: threading.Thread | None = None
 
     def point_at(self, thread: int, call: int, arguments: list[int]) -> str | None:
         """Names the crash point before this call, if there is one."""
@@ -129,19 +146,27 @@ class Tracer:
                     os.close(source)
 
     def decide(self, listener: int) -> None:
-        """Takes one call, and lets it go on unless the node dies there."""
+        """Takes one call, and lets it go on unless the fault is due there."""
         notice, thread, call, *arguments = struct.unpack("QI4xi12x6Q", fcntl.ioctl(listener, RECEIVE, bytes(80)))
         trace = self.trace
-        if trace and not trace.has_killed and (point := trace.point_at(thread, call, arguments)):
+        if trace and not trace.injector and (point := trace.point_at(thread, call, arguments)):
             trace.points.append(point)
-            if trace.kill and trace.kill.point == len(trace.points) - 1:
-                trace.has_killed = True
-                # The node's other threads go on during the pause.
-                threading.Thread(target=kill_after, args=(trace.process, trace.kill.pause)).start()
+            if trace.fault and trace.fault.point == len(trace.points) - 1:
+                trace.injector = threading.Thread(target=inject, args=(trace, trace.fault, listener, notice))
+                trace.injector.start()
                 return
-        fcntl.ioctl(listener, RESPOND, struct.pack("QqiI", notice, 0, 0, CONTINUE))
+        respond(listener, notice)
 
 
-def kill_after(process: int, seconds: float) -> None:
-    time.sleep(seconds)
-    os.kill(process, signal.SIGKILL)
+def respond(listener: int, notice: int, error: int = 0) -> None:
+    fcntl.ioctl(listener, RESPOND, struct.pack("QqiI", notice, 0, -error, 0 if error else CONTINUE))
+
+
+def inject(trace: Trace, fault: Fault, listener: int, notice: int) -> None:
+    if fault.kind is Kind.STALL:
+        trace.disconnect()
+    time.sleep(fault.pause)
+    if fault.kind is Kind.KILL:
+        os.kill(trace.process, signal.SIGKILL)
+    else:
+        respond(listener, notice, errno.EIO if fault.kind is Kind.EIO else 0)

@@ -94,8 +94,13 @@ async fn finish_first_request(
         return Ok(Some(*stat));
     }
     // A fence marks the lost node's handles as damaged, and those cannot empty a file.
-    if !made && (open.check_earlier_writes(caller).await.is_err() || !has_requested_name(caller, wanted, open).await?) {
+    if !made && open.check_earlier_writes(caller).await.is_err() {
         return Ok(None);
+    }
+    if !made && !has_requested_name(caller, wanted, open).await? {
+        // An empty file needs no truncation, so the overwrite counts as done before the rename.
+        // Starting again would also empty the file that has the name now.
+        return Ok((stat.size == 0).then_some(*stat));
     }
     // A client replays only an unanswered CREATE, so it has not written through this open.
     let stat = prepare(caller, wanted, open, (made, None), grant).await?;

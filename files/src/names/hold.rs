@@ -31,13 +31,20 @@ pub(super) struct EarlyChange {
     service: Arc<Service>,
     open: OpenId,
     until: Option<Instant>,
+    /// The change with its request's key, if that has one.
+    intent: Option<Intent>,
     done: bool,
 }
 
 impl Drop for EarlyChange {
     fn drop(&mut self) {
         self.service.early_name_changes.fetch_add(1, Ordering::SeqCst);
-        self.service.table.with_custodian(|custodian, _| custodian.end_change(self.open, self.done));
+        self.service.table.with_custodian(|custodian, _| {
+            if let Some(intent) = self.intent.take().filter(|_| self.done) {
+                custodian.note_unconfirmed(intent);
+            }
+            custodian.end_change(self.open, self.done);
+        });
     }
 }
 
@@ -89,7 +96,9 @@ impl Share {
             && let until = service.early_answer_limit(open)
             && service.table.with_custodian(|custodian, now| custodian.begin_change(&intent, now)) == Some(true)
         {
-            Hold::Early(EarlyChange { service, open, until, done: false })
+            let intent = caller.waiter.request_key().map(|key| intent.with_key(Some(key)));
+            caller.waiter.note_key_sent();
+            Hold::Early(EarlyChange { service, open, until, intent, done: false })
         } else if service.has_intents() {
             let file = intent.file.clone();
             let intent = intent.with_key(caller.waiter.request_key());

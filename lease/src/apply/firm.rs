@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::Step;
 use super::open::parent_key;
 use crate::caching::Caching;
-use crate::command::Open;
+use crate::command::{Access, Open};
 use crate::custody::{EarlyCommand, EarlyGrant, EarlyNames, Folder, SEALED_ID_BITS, Sealer};
 use crate::id::{ClientGuid, RequestId, ServerId};
 use crate::levels::{FIRM_CUSTODY_SINCE, STRANDED_OPENS_SINCE};
@@ -23,25 +23,47 @@ impl State {
         let folder = Folder::beside(&open.file, open.parent?);
         let grant = self.firm_grant(self.grant_for_only_open(open)?)?;
         let request = self.borrow_request(folder, &open.name, open.may_change(), server);
-        if !self.has_to_name_client(&grant, server) {
+        let may_reclaim = self.has_to_name_reclaimer(&grant, server);
+        let may_repeat = self.has_to_name_repeater(&grant, server);
+        if !may_reclaim && !may_repeat {
             return request;
         }
         let can_name = match self.custody(folder) {
             Some(custody) => {
-                let has_room = custody.firm.as_ref().is_some_and(|firm| firm.clients.len() < CLIENTS_PER_CUSTODY_MAX);
-                custody.server == server && custody.until.is_none() && has_room
+                let has_room = |firm: &Firm| firm.clients.len().max(firm.early_changes.clients.len()) < CLIENTS_PER_CUSTODY_MAX;
+                custody.server == server && custody.until.is_none() && custody.firm.as_ref().is_some_and(has_room)
             }
             None => request.is_some(),
         };
-        let path = folder_of(&open.name).into();
-        can_name.then_some(EarlyCommand::BorrowForClient { folder, path, for_changes: open.may_change(), client: grant.client })
+        can_name.then(|| EarlyCommand::BorrowForClient {
+            folder,
+            path: folder_of(&open.name).into(),
+            for_changes: open.may_change(),
+            client: grant.client,
+            may_reclaim,
+            may_repeat,
+        })
+    }
+
+    /// True if the server needs a `BorrowForClient` before it may give this grant.
+    pub(super) fn has_to_name_client(&self, grant: &EarlyGrant, server: ServerId) -> bool {
+        self.has_to_name_reclaimer(grant, server) || self.has_to_name_repeater(grant, server)
     }
 
     /// True if the open could become an orphan, and its folder's custody does not name its client.
-    pub(super) fn has_to_name_client(&self, grant: &EarlyGrant, server: ServerId) -> bool {
+    fn has_to_name_reclaimer(&self, grant: &EarlyGrant, server: ServerId) -> bool {
         let firm = self.custody(grant.folder).and_then(|custody| custody.firm.as_ref());
         let is_named = firm.is_some_and(|firm| firm.clients.contains(&grant.client));
         grant.sealer.is_some() && self.strands_opens(server) && !is_named
+    }
+
+    /// True if Linux opens the file to rename or remove it, and the folder's custody does not name
+    /// that client.
+    fn has_to_name_repeater(&self, grant: &EarlyGrant, server: ServerId) -> bool {
+        let firm = self.custody(grant.folder).and_then(|custody| custody.firm.as_ref());
+        let is_named = firm.is_some_and(|firm| firm.early_changes.clients.contains(&grant.client));
+        let takes_name = grant.open.access.0 & Access::DELETE != 0 && !grant.open.created;
+        takes_name && self.keeps_for_linux(grant.open.options) && self.strands_opens(server) && !is_named
     }
 
     /// Adapts a grant to firm custody. None if the open could break a lease on its folder, or if it
@@ -85,11 +107,14 @@ impl Step<'_> {
             EarlyCommand::BorrowForClient { .. } if self.state.rule_level() < STRANDED_OPENS_SINCE => {
                 Err(Rejection::InvalidParameter)
             }
-            EarlyCommand::BorrowForClient { folder, path, for_changes, client } => {
+            EarlyCommand::BorrowForClient { folder, path, for_changes, client, may_reclaim, may_repeat } => {
                 let lent = self.lend_firmly(request, *folder, path, *for_changes)?;
                 self.state.edit_firm(*folder, |firm| {
-                    if !firm.clients.contains(client) && firm.clients.len() < CLIENTS_PER_CUSTODY_MAX {
-                        firm.clients.push(*client);
+                    if *may_reclaim {
+                        name_client(&mut firm.clients, *client);
+                    }
+                    if *may_repeat {
+                        name_client(&mut firm.early_changes.clients, *client);
                     }
                 });
                 Ok(lent)
@@ -117,5 +142,11 @@ impl Step<'_> {
         } else {
             Err(Rejection::FileNotAvailable)
         }
+    }
+}
+
+fn name_client(named: &mut Vec<ClientGuid>, client: ClientGuid) {
+    if !named.contains(&client) && named.len() < CLIENTS_PER_CUSTODY_MAX {
+        named.push(client);
     }
 }

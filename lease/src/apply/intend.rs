@@ -47,6 +47,7 @@ impl Step<'_> {
             }
             return Some(Ok(Outcome::Clear));
         }
+        self.note_intended_names(id, intent);
         if let Some((_, open)) = intent.through {
             self.use_open(&intent.file, open);
         }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::Step;
 use crate::command::{NfsOwner, Open, Share};
+use crate::custody::Folder;
 use crate::id::{CreateGuid, FileId, FileKey, NfsOwnerId, OpenId, RequestId, SessionId};
 use crate::intent::{Intent, NameChange};
 use crate::levels::DELEGATIONS_SINCE;
@@ -138,9 +139,11 @@ impl Step<'_> {
         let intent = Intent { file: FileKey { file, ..granted.intent.file.clone() }, ..(*granted.intent).clone() };
         let entry = intent.file.clone();
         let folder = intent.folder;
+        let path = Arc::clone(&intent.path);
         let made = Granted { intent: intent.into(), phase: Phase::Done(self.state.now().after(CHANGE_KEPT)), ..granted.clone() };
         self.state.set_intent(number, Some(made));
         // No open reports a special file, so another client's repeat would take it for its own.
         self.state.note_reported(&entry, Some(folder));
+        self.state.note_given_name(id, Folder::beside(&entry, folder), file, &path);
     }
 }

@@ -55,6 +55,7 @@ impl Step<'_> {
         if open.created {
             self.tell_parent(open);
             self.state.note_reported(&open.file, open.parent);
+            self.note_new_entry(id, open, client);
         }
         let attempted = self.attempt_open(id, opening, client, false);
         attempted.map_err(|wait| self.park_for(id, &open.file, Some(client), Waiting::Open(open.clone()), wait)).ok()

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use super::Step;
-use crate::id::{FileKey, RequestId};
+use crate::command::Open;
+use crate::custody::Folder;
+use crate::id::{ClientGuid, FileKey, RequestId};
 use crate::intent::{Intent, NameChange, RepeatCommand, RequestKey};
 use crate::levels::REQUEST_KEYS_SINCE;
 use crate::limits::CHANGE_KEPT;
@@ -17,6 +19,7 @@ impl Step<'_> {
         }
         match command {
             RepeatCommand::NoteDeletion(intent) => self.note_deletion(id, intent)?,
+            RepeatCommand::NoteDone(intent) => self.note_done(id, intent)?,
             RepeatCommand::Claim { slot } => {
                 for (number, granted) in self.records_in(*slot) {
                     self.state.set_intent(number, Some(Granted { is_claimed: true, ..granted }));
@@ -43,8 +46,40 @@ impl Step<'_> {
         self.check_intent(id, intent)?;
         self.state.check_session_of(intent)?;
         self.state.make_room_for_intent(id.server)?;
+        self.note_intended_names(id, intent);
         self.add_intent(Some(id), Arc::clone(intent), Phase::Deleting(self.state.now().after(CHANGE_KEPT)));
         Ok(())
+    }
+
+    /// The request's session may have ended, since that is the usual reason for this record.
+    fn note_done(&mut self, id: RequestId, intent: &Arc<Intent>) -> Result<(), Rejection> {
+        let key = intent.key.ok_or(Rejection::InvalidParameter)?;
+        self.check_intent(id, intent)?;
+        self.state.make_room_for_intent(id.server)?;
+        self.state.note_change_of(id, Folder::beside(&intent.file, intent.folder), key.client);
+        self.add_intent(Some(id), Arc::clone(intent), Phase::Done(self.state.now().after(CHANGE_KEPT)));
+        Ok(())
+    }
+
+    /// Notes a new file or folder for the guard of early changes. That happens before the open
+    /// waits for anything, because the entry is on the storage already.
+    pub(super) fn note_new_entry(&mut self, id: RequestId, open: &Open, client: ClientGuid) {
+        let Some(parent) = open.parent.filter(|_| open.file.stream.is_none()) else { return };
+        let folder = Folder::beside(&open.file, parent);
+        self.state.note_change_of(id, folder, client);
+        self.state.note_given_name(id, folder, open.file.file, &open.name);
+    }
+
+    /// Notes a rename, a link or a removal for the guard of early changes.
+    pub(super) fn note_intended_names(&mut self, id: RequestId, intent: &Intent) {
+        if let Some(key) = intent.key {
+            for folder in intent.folders() {
+                self.state.note_change_of(id, Folder::beside(&intent.file, folder), key.client);
+            }
+        }
+        if let Some(name) = intent.new_name() {
+            self.state.note_given_name(id, Folder::beside(&intent.file, name.folder), intent.file.file, &name.path);
+        }
     }
 
     /// Completes the records of requests to delete a file, which the table now has marked.

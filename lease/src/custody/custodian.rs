@@ -9,6 +9,7 @@ mod folders;
 mod order;
 mod private;
 mod record;
+mod unconfirmed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,6 +21,7 @@ use self::firm::Unreported;
 use self::folders::{Borrowed, Recalls};
 use self::order::{Requests, Subject};
 use self::private::PrivateFiles;
+use self::unconfirmed::Unconfirmed;
 use super::{EarlyGrant, Folder};
 use crate::command::Command;
 use crate::id::{ClientGuid, ConnectionId, FileId, OpenId, Sequence, SessionId};
@@ -54,6 +56,7 @@ pub struct Custodian {
     /// True once the server has asked for firm custody of any folder.
     borrows_firmly: bool,
     unreported: Unreported,
+    unconfirmed: Unconfirmed,
     /// When the youngest request was sent that has its answer.
     heard: Duration,
     actions: Vec<CustodyAction>,

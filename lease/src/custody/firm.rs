@@ -27,8 +27,8 @@ pub enum EarlyCommand {
         /// True if the server will make, write, rename or delete files there.
         for_changes: bool,
     },
-    /// A `Borrow` that names a client which will get durable opens early (rule level 27). If the
-    /// server is lost, other clients wait a moment for that client's reclaims.
+    /// A `Borrow` that names a client which will get early answers (rule level 27), so that the
+    /// table can protect that client if the server is lost.
     BorrowForClient {
         /// The folder.
         folder: Folder,
@@ -38,6 +38,10 @@ pub enum EarlyCommand {
         for_changes: bool,
         /// The client.
         client: ClientGuid,
+        /// The client will get durable opens. Other clients then wait a moment for its reclaims.
+        may_reclaim: bool,
+        /// The client will rename or remove files, and repeats such a request by its path.
+        may_repeat: bool,
     },
     /// The server reports the changes of names that it has answered early.
     Report(EarlyNames),

@@ -39,6 +39,8 @@ pub enum RepeatCommand {
     /// Records a removal that goes through a mark for deletion, and so has no intent of its own.
     /// It counts as done once an open of the marked file is closed.
     NoteDeletion(Arc<Intent>),
+    /// Records a change that was made without the table, because its reply may be lost.
+    NoteDone(Arc<Intent>),
     /// An NFS client has sent the request in this slot again, so it has got no reply.
     Claim {
         /// See [`RequestKey::slot`].
@@ -58,6 +60,7 @@ impl fmt::Display for RepeatCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             RepeatCommand::NoteDeletion(intent) => write!(f, "note the request to {intent}"),
+            RepeatCommand::NoteDone(intent) => write!(f, "note as done: {intent}"),
             RepeatCommand::Claim { slot } => write!(f, "claim the request in slot {slot:x}"),
             RepeatCommand::Take(key) => write!(f, "take the outcome of request {:x} of {}", key.hash, key.client),
             RepeatCommand::Forget { slot } => write!(f, "forget the request in slot {slot:x}"),

@@ -76,7 +76,7 @@ struct NewNameRecord {
 #[derive(Clone, PartialEq, Eq, Message)]
 struct CommandRecord {
     /// 1 accept, 2 intend, 3 settle, 4 resolve, 5 keep at close, 6 note a deletion, 7 claim, 8 take,
-    /// 9 forget.
+    /// 9 forget, 10 note as done.
     #[prost(uint32, tag = "1")]
     kind: u32,
     #[prost(message, optional, tag = "2")]
@@ -199,6 +199,9 @@ impl IntentCommand {
             IntentCommand::Repeat(RepeatCommand::NoteDeletion(intent)) => {
                 CommandRecord { kind: 6, intent: Some(IntentRecord::new(intent)), ..empty }
             }
+            IntentCommand::Repeat(RepeatCommand::NoteDone(intent)) => {
+                CommandRecord { kind: 10, intent: Some(IntentRecord::new(intent)), ..empty }
+            }
             IntentCommand::Repeat(RepeatCommand::Claim { slot }) => CommandRecord { kind: 7, of: *slot, ..empty },
             IntentCommand::Repeat(RepeatCommand::Take(key)) => CommandRecord { kind: 8, key: Some(KeyRecord::new(*key)), ..empty },
             IntentCommand::Repeat(RepeatCommand::Forget { slot }) => CommandRecord { kind: 9, of: *slot, ..empty },
@@ -222,6 +225,7 @@ impl IntentCommand {
             7 => IntentCommand::Repeat(RepeatCommand::Claim { slot: of }),
             8 => IntentCommand::Repeat(RepeatCommand::Take(key?.into_key()?)),
             9 => IntentCommand::Repeat(RepeatCommand::Forget { slot: of }),
+            10 => IntentCommand::Repeat(RepeatCommand::NoteDone(Arc::new(intent?.into_intent()?))),
             _ => return None,
         })
     }

@@ -208,27 +208,30 @@ fn custody(Custody { server, incarnation, first_open, recorded, until, firm }: &
         first_open: first_open.get(),
         recorded: recorded.clone(),
         until: until.map(LogTime::as_millis),
-        firm: firm.clone().map(
-            |Firm { path, for_changes, stage, has_orphans, used, has_lost_writes, clients, awaits_reclaims, has_rivals }| {
-                let stage = match stage {
-                    FirmStage::Lent => 0,
-                    FirmStage::Overdue => 1,
-                    FirmStage::Ended => 2,
-                };
-                let clients = clients.into_iter().map(|client| guid(client.to_bytes())).collect();
-                wire::Firm {
-                    path: path.to_string(),
-                    for_changes,
-                    stage,
-                    has_orphans,
-                    used,
-                    has_lost_writes,
-                    clients,
-                    awaits_reclaims,
-                    has_rivals,
-                }
-            },
-        ),
+        firm: firm.clone().map(firm_custody),
+    }
+}
+
+fn firm_custody(part: Firm) -> wire::Firm {
+    let Firm { path, for_changes, stage, has_orphans, used, has_lost_writes, clients, awaits_reclaims, has_rivals, early_changes } =
+        part;
+    let guids = |clients: Vec<crate::ClientGuid>| clients.into_iter().map(|client| guid(client.to_bytes())).collect();
+    wire::Firm {
+        path: path.to_string(),
+        for_changes,
+        stage: match stage {
+            FirmStage::Lent => 0,
+            FirmStage::Overdue => 1,
+            FirmStage::Ended => 2,
+        },
+        has_orphans,
+        used,
+        has_lost_writes,
+        clients: guids(clients),
+        awaits_reclaims,
+        has_rivals,
+        changing_clients: guids(early_changes.clients),
+        given_names: early_changes.given_names,
     }
 }
 

@@ -12,12 +12,12 @@ use crate::{
 
 const OF_NFS: RequestKey = RequestKey { client: crate::ClientGuid::from_u128(1), hash: 7, slot: 1, session: None };
 
-fn of_smb(session: SessionId) -> RequestKey {
+pub(super) fn of_smb(session: SessionId) -> RequestKey {
     RequestKey { client: client(1), session: Some(session), ..OF_NFS }
 }
 
 impl World {
-    fn repeat(&mut self, server: u64, command: RepeatCommand) -> Result<Outcome, Rejection> {
+    pub(super) fn repeat(&mut self, server: u64, command: RepeatCommand) -> Result<Outcome, Rejection> {
         answers(&self.act(server, IntentCommand::Repeat(command)).1).remove(0)
     }
 
@@ -27,7 +27,7 @@ impl World {
     }
 
     /// The table has to be the same after a snapshot.
-    fn check_snapshot(&self) {
+    pub(super) fn check_snapshot(&self) {
         assert_eq!(State::restore(records(&self.state)).unwrap().digest_sum(), self.state.digest_sum());
     }
 }
@@ -112,6 +112,7 @@ fn each_command_is_read_as_it_was_written() {
     let intent = Arc::new(rename(1, Some(2)).with_key(Some(key)));
     let commands = [
         RepeatCommand::NoteDeletion(Arc::clone(&intent)),
+        RepeatCommand::NoteDone(Arc::clone(&intent)),
         RepeatCommand::Claim { slot: u64::MAX },
         RepeatCommand::Take(OF_NFS),
         RepeatCommand::Forget { slot: 0 },

@@ -53,7 +53,7 @@ impl Context {
         let key = RequestKey { client: session.client, hash: hash_of(slot, words), slot, session: Some(session.id) };
         self.compound.records.memory = self.connection.origin.client.charge_if_room(Kept::Buffer(SLOT_BYTES));
         self.compound.related.key = self.compound.records.memory.as_ref().map(|_| key);
-        if self.is_of_returned_client() && share.was_done_before(&mut self.caller()?).await.map_err(status)? {
+        if self.is_of_returned_client() && share.counts_as_done(&mut self.caller()?, change).await.map_err(status)? {
             return Ok(true);
         }
         let mut slots: Vec<u64> = paths.iter().map(|path| self.slot_of(share, path)).collect::<Result<_, _>>()?;
@@ -105,7 +105,7 @@ impl Context {
     }
 
     fn end_record(&mut self, slot: u64) -> Result<(), NtStatus> {
-        self.compound.records.pending_forgets.push(self.life.service.forget_request(slot).map_err(status)?);
+        self.compound.records.pending_forgets.extend(self.life.service.forget_request(slot).map_err(status)?);
         Ok(())
     }
 

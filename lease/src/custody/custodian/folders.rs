@@ -136,6 +136,7 @@ impl Custodian {
         if matches!(self.folders.get(&folder), Some(Borrowed::Recalled)) && recorded() {
             self.folders.insert(folder, Borrowed::Returning);
             self.unreported.is_due = true;
+            self.unconfirmed.make_due(folder);
             self.ask(Command::Custody(CustodyCommand::Return(folder)));
         }
     }

@@ -108,11 +108,8 @@ pub(super) fn custody(value: &[u8]) -> Option<Custody> {
 }
 
 fn firm_custody(message: wire::Firm) -> Option<Firm> {
-    let wire::Firm { path, for_changes, stage, has_orphans, used, has_lost_writes, clients, awaits_reclaims, has_rivals } = message;
-    let clients = clients.into_iter().map(|client| ClientGuid::from_bytes(guid_of(client).to_bytes())).collect();
-    let stage = *[FirmStage::Lent, FirmStage::Overdue, FirmStage::Ended].get(stage as usize)?;
-    used.is_sorted().then(|| Firm {
-        path: path.into(),
+    let wire::Firm {
+        path,
         for_changes,
         stage,
         has_orphans,
@@ -121,6 +118,23 @@ fn firm_custody(message: wire::Firm) -> Option<Firm> {
         clients,
         awaits_reclaims,
         has_rivals,
+        changing_clients,
+        given_names,
+    } = message;
+    let guids =
+        |clients: Vec<wire::Guid>| clients.into_iter().map(|client| ClientGuid::from_bytes(guid_of(client).to_bytes())).collect();
+    let stage = *[FirmStage::Lent, FirmStage::Overdue, FirmStage::Ended].get(stage as usize)?;
+    (used.is_sorted() && given_names.is_sorted()).then(|| Firm {
+        path: path.into(),
+        for_changes,
+        stage,
+        has_orphans,
+        used,
+        has_lost_writes,
+        clients: guids(clients),
+        awaits_reclaims,
+        has_rivals,
+        early_changes: crate::state::EarlyChanges { clients: guids(changing_clients), given_names },
     })
 }
 

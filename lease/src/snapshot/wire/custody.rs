@@ -43,4 +43,8 @@ pub(in crate::snapshot) struct Firm {
     pub(in crate::snapshot) awaits_reclaims: bool,
     #[prost(bool, tag = "9")]
     pub(in crate::snapshot) has_rivals: bool,
+    #[prost(message, repeated, tag = "10")]
+    pub(in crate::snapshot) changing_clients: Vec<super::Guid>,
+    #[prost(fixed64, repeated, tag = "11")]
+    pub(in crate::snapshot) given_names: Vec<u64>,
 }

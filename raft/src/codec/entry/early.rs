@@ -25,6 +25,10 @@ pub(super) struct BorrowForClientRecord {
     borrow: BorrowRecord,
     #[prost(bytes = "vec", tag = "2")]
     client: Vec<u8>,
+    #[prost(bool, tag = "3")]
+    only_repeats: bool,
+    #[prost(bool, tag = "4")]
+    may_repeat: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -63,9 +67,15 @@ impl TryFrom<&EarlyCommand> for EarlyRecord {
             EarlyCommand::Borrow { folder, path, for_changes } => {
                 EarlyRecord::Borrow(Box::new(BorrowRecord { folder: (&folder.key()).into(), path: path.to_string(), for_changes }))
             }
-            EarlyCommand::BorrowForClient { folder, path, for_changes, client } => {
+            EarlyCommand::BorrowForClient { folder, path, for_changes, client, may_reclaim, may_repeat } => {
                 let borrow = BorrowRecord { folder: (&folder.key()).into(), path: path.to_string(), for_changes };
-                EarlyRecord::BorrowForClient(Box::new(BorrowForClientRecord { borrow, client: client.to_bytes().to_vec() }))
+                let client = client.to_bytes().to_vec();
+                EarlyRecord::BorrowForClient(Box::new(BorrowForClientRecord {
+                    borrow,
+                    client,
+                    only_repeats: !may_reclaim,
+                    may_repeat,
+                }))
             }
             EarlyCommand::Report(EarlyNames { made, lost }) => EarlyRecord::Report(Box::new(ReportRecord { made, lost })),
             EarlyCommand::Reclaim { id, seal, open } => {
@@ -88,7 +98,14 @@ impl TryFrom<EarlyRecord> for EarlyCommand {
             EarlyRecord::BorrowForClient(record) => {
                 let BorrowRecord { folder, path, for_changes } = record.borrow;
                 let client = record.client.try_into().ok().map(ClientGuid::from_bytes).ok_or(CodecError::Missing("client"))?;
-                EarlyCommand::BorrowForClient { folder: folder_from(folder)?, path: path.into(), for_changes, client }
+                EarlyCommand::BorrowForClient {
+                    folder: folder_from(folder)?,
+                    path: path.into(),
+                    for_changes,
+                    client,
+                    may_reclaim: !record.only_repeats,
+                    may_repeat: record.may_repeat,
+                }
             }
             EarlyRecord::Report(record) => {
                 let ReportRecord { made, lost } = *record;
@@ -120,6 +137,8 @@ mod tests {
                 path: "a".into(),
                 for_changes: false,
                 client: ClientGuid::from_bytes([7; 16]),
+                may_reclaim: false,
+                may_repeat: true,
             },
             EarlyCommand::Report(EarlyNames { made: vec![1], lost: vec![2, u64::MAX] }),
             EarlyCommand::Reclaim {

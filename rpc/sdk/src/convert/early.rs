@@ -26,13 +26,15 @@ pub fn newer_action_from(command: Option<&Wire>) -> Result<Action, BadField> {
             path: name("path", path)?,
             for_changes: *for_changes,
         }),
-        Wire::BorrowForClient(pb::BorrowForClient { borrow, client }) => {
+        Wire::BorrowForClient(pb::BorrowForClient { borrow, client, only_repeats, may_repeat }) => {
             let pb::BorrowFirmly { folder, path, for_changes } = borrow.as_ref().ok_or_else(|| BadField::missing("borrow"))?;
             Action::Early(EarlyCommand::BorrowForClient {
                 folder: file_key(folder.as_ref())?.into(),
                 path: name("path", path)?,
                 for_changes: *for_changes,
                 client: client_guid(client)?,
+                may_reclaim: !only_repeats,
+                may_repeat: *may_repeat,
             })
         }
         Wire::ReportEarlyNames(pb::ReportEarlyNames { made, lost }) => {
@@ -77,9 +79,14 @@ pub(crate) fn early_command_to(command: EarlyCommand) -> Option<Wire> {
         EarlyCommand::Borrow { folder, path, for_changes } => {
             Wire::BorrowFirmly(pb::BorrowFirmly { folder: Some(file_key_to(&folder.key())), path: path.to_string(), for_changes })
         }
-        EarlyCommand::BorrowForClient { folder, path, for_changes, client } => {
+        EarlyCommand::BorrowForClient { folder, path, for_changes, client, may_reclaim, may_repeat } => {
             let borrow = pb::BorrowFirmly { folder: Some(file_key_to(&folder.key())), path: path.to_string(), for_changes };
-            Wire::BorrowForClient(pb::BorrowForClient { borrow: Some(borrow), client: client.to_bytes().to_vec() })
+            Wire::BorrowForClient(pb::BorrowForClient {
+                borrow: Some(borrow),
+                client: client.to_bytes().to_vec(),
+                only_repeats: !may_reclaim,
+                may_repeat,
+            })
         }
         EarlyCommand::Report(EarlyNames { made, lost }) => Wire::ReportEarlyNames(pb::ReportEarlyNames { made, lost }),
         EarlyCommand::Reclaim { id, seal, open } => {
