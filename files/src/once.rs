@@ -9,7 +9,7 @@ mod early;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{EarlierTry, Intent, IntentCommand, NameChange, REQUEST_KEYS_SINCE, Rejection, RepeatCommand, RequestKey};
+use lease::{EarlierTry, Intent, IntentCommand, NameChange, REQUEST_KEYS_SINCE, Rejection, RepeatCommand, RequestKey, State};
 use storage::Handle;
 use tenure_boxed::boxed;
 use tenure_sdk::{CallError, PendingCall};
@@ -85,8 +85,16 @@ impl Caller<'_> {
         Ok(())
     }
 
+    /// The same for an early open that deletes its file. However that open ends, the file goes.
+    pub(crate) fn note_early_deletion(&mut self, share: &Share, handle: &Arc<Handle>) {
+        if let Some(intent) = self.keyed_removal(share, handle) {
+            self.waiter.note_key_sent();
+            self.service.table.with_custodian(|custodian, _| custodian.note_unconfirmed(intent));
+        }
+    }
+
     /// The removal of a file, with the request's key. None if the request has no key.
-    pub(crate) fn keyed_removal(&self, share: &Share, handle: &Arc<Handle>) -> Option<Intent> {
+    fn keyed_removal(&self, share: &Share, handle: &Arc<Handle>) -> Option<Intent> {
         let key = self.waiter.request_key()?;
         if handle.stream_name().is_some() {
             return None;
@@ -97,13 +105,22 @@ impl Caller<'_> {
 
     /// Waits until the table knows the outcome of the request's first try, if it had one.
     async fn await_earlier_try(&mut self, key: RequestKey) -> Result<Option<EarlierTry>> {
+        let look = move |state: &State| Some(state.earlier_try(key)).filter(|earlier| *earlier != Some(EarlierTry::Undecided));
+        self.await_table(look).await
+    }
+
+    /// Reads the table until `look` finds something, or the client cancels its request.
+    pub(crate) async fn await_table<T: Send + 'static>(
+        &mut self,
+        look: impl Fn(&State) -> Option<T> + Copy + Send + Sync + 'static,
+    ) -> Result<T> {
         let service = Arc::clone(&self.service);
         let session = self.session;
         let decided = async {
             loop {
-                match service.read_since_start(session, move |state| state.earlier_try(key)).await? {
-                    Some(EarlierTry::Undecided) => tokio::time::sleep(LOOK_EVERY).await,
-                    earlier => return Ok(earlier),
+                match service.read_since_start(session, look).await? {
+                    Some(found) => return Ok(found),
+                    None => tokio::time::sleep(LOOK_EVERY).await,
                 }
             }
         };

@@ -36,6 +36,7 @@ def check_nfs_has_not_sent_it_in_its_old_slot() -> None:
         cluster.kill(VICTIM)
         put(folder / "old", "second")
         client.move_to(NEXT)
+        client.nfs.renew_session()
         client.rename()
 
 

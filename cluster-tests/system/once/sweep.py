@@ -23,7 +23,8 @@ from threading import Thread
 
 from harness import raw_smb
 from harness.cluster import EXPORTED, Cluster, put
-from harness.host import PATIENCE
+from harness.host import PATIENCE, folder
+from harness.mounts import view
 from harness.options import OPTIONS, require_known
 from harness.raw import Refused, outcome
 from harness.runner import Checks
@@ -46,6 +47,8 @@ SHARES = {
     "strict": ["permissions=unix", "early_answers=false"],
     "available": ["permissions=unix", "continuously_available=true"],
     "windows": [],
+    # This share lies on FUSE, so the cluster expects calls to land late.
+    "remote": ["permissions=unix"],
 }
 # A rival that takes longer waits for the client's repeat.
 RIVAL_SECONDS = 3
@@ -99,6 +102,11 @@ class Sweep(Cluster):
         self.tracer = Tracer(self.own)
         self.calls = self.enter_context(ThreadPoolExecutor())
         self.numbers = itertools.count()
+        self.tops: dict[str, Path] = {}
+
+    def add(self, share: str) -> None:
+        path = str(view(folder("backing")) / share) if share == "remote" else ""
+        self.tops[share] = self.open_share(share, EXPORTED, *SHARES[share], path=path)
 
     def start(self, node: int, *through: str) -> None:
         self.edit(node, f'"{self.host(node)}:2049"', f'"127.0.0.1:{nfs_port(node)}"')
@@ -130,7 +138,7 @@ class Play:
 
     def __init__(self, sweep: Sweep, share: str, row: Row, fault: Fault | None = None) -> None:
         self.sweep, self.share, self.row, self.fault = sweep, share, row, fault
-        self.folder = put(sweep.root / share / f"case{next(sweep.numbers)}", None)
+        self.folder = put(sweep.tops[share] / f"case{next(sweep.numbers)}", None)
         put(self.folder / "old", "first", 0o666)
         self.rival = row.kind(Place("bob", share, self.folder.name, RIVAL)) if row.rivalry else None
         self.client = row.kind(Place("alice", share, self.folder.name, VICTIM))
@@ -196,6 +204,9 @@ def faults_at(points: list[str], kind: Kind) -> list[Fault]:
 def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
     first = Play(sweep, share, row)
     untouched = first.entries()
+    # No file system can undo a truncation.
+    emptied = tuple(entry.replace("'first'", "''") for entry in untouched)
+    after_failure = [untouched, emptied] if row.operation == "overwrite" else [untouched]
     allowed = [first.run(), *([Play(sweep, share, row).run(is_rival_first=True)] if row.rivalry else [])]
     assert allowed[0].answer == "OK", f"the operation fails without a kill: {allowed[0]}"
     assert len(first.points) > 1, f"the tracer has seen no change: {first.points}"
@@ -203,7 +214,7 @@ def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
     for fault in faults_at(first.points, kind):
         play = Play(sweep, share, row, fault)
         result = play.run()
-        has_failed_cleanly = kind is Kind.EIO and result.answer != "OK" and result.entries == untouched
+        has_failed_cleanly = kind is Kind.EIO and result.answer != "OK" and result.entries in after_failure
         if result not in allowed and not has_failed_cleanly:
             wrong.append(f"{play.points[-1]} (point {fault.point}, pause {fault.pause} s): {result}")
     assert not wrong, "\n".join([f"{len(wrong)} faults change the result, which has to be one of", *map(str, allowed), "but it is", *wrong])
@@ -218,7 +229,7 @@ def checks() -> Checks:
     with Sweep() as sweep:
         sweep.form(3)
         for share in OPTIONS.shares or ["plain"]:
-            sweep.open_share(share, EXPORTED, *SHARES[share])
+            sweep.add(share)
             for kind, row in itertools.product(map(Kind, OPTIONS.faults or ["kill"]), ROWS):
                 # A failed call is over before a rival could act.
                 if kind is not Kind.EIO or not row.rivalry:

@@ -48,6 +48,7 @@ impl Share {
     pub async fn open_as_repeat(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Created> {
         let mark = caller.waiter.linux_client().filter(|_| wanted.gets_mark()).ok_or(Exists)?.mark(&caller.token);
         let asked = Wanted { path: self.spelled(caller, wanted.path.clone()).await?, ..wanted.clone() };
+        self.await_living_maker(caller, &asked.path, asked.case()).await?;
         let changer = caller.last_changer(self, NameEvent::Given, &asked.path).await;
         let (share, token, service) = (Arc::clone(self), Arc::clone(&caller.token), Arc::clone(&caller.service));
         let adopt = move || {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use lease::{FileKey, Intent, OpenId, Operation};
+use lease::{FileKey, OpenId, Operation};
 use storage::{ChangedFolders, Handle};
 use tenure_boxed::boxed;
 
@@ -149,7 +149,6 @@ impl Open {
                 caller.service.table.operate(caller.session, id, operation).await.ok();
             }
         }
-        let removal = self.early_removal(caller, id);
         let closed = caller.service.close(caller.session, id).await.map_err(Error::from);
         *may_stay = closed == Err(Error::Unavailable) && self.is_kept();
         let (delete, early_until) = closed?;
@@ -169,29 +168,16 @@ impl Open {
             caller.service.table.report_deleted(self.key.clone()).await?;
             return if self.deletes() { Err(storage::Error::AccessDenied.into()) } else { Ok(()) };
         }
-        self.delete_file(caller, early_until, removal).await
-    }
-
-    /// The keyed removal that the close of this open makes, if the table has no record of it.
-    fn early_removal(&self, caller: &Caller<'_>, id: OpenId) -> Option<Intent> {
-        let is_early = || caller.service.table.with_custodian(|custodian, _| custodian.is_firm(id)) == Some(true);
-        if self.options.contains(CreateOptions::DELETE_ON_CLOSE) && is_early() {
-            caller.keyed_removal(&self.share, &self.handle)
-        } else {
-            None
-        }
+        self.delete_file(caller, early_until).await
     }
 
     /// Deletes the file whose last open is closed. An early answer allows that only until a time: a node that was paused may have lost the folder.
-    async fn delete_file(&self, caller: &mut Caller<'_>, early_until: Option<Instant>, removal: Option<Intent>) -> Result<()> {
+    async fn delete_file(&self, caller: &mut Caller<'_>, early_until: Option<Instant>) -> Result<()> {
         let (service, meant, syncs) = (Arc::clone(&caller.service), self.deletes(), self.share.config().continuously_available);
         Box::pin(caller.wait_for_storage(service.await_brick_locks(&self.key))).await;
         // The file is open here, so the host does not free its blocks yet.
         let (fence, share, token) = (Arc::clone(&service), Arc::clone(&self.share), Arc::clone(&caller.token));
         let recycles = service.shares.recycles(self.key.volume);
-        if removal.is_some() {
-            caller.waiter.note_key_sent();
-        }
         let unlink = move |handle: &Handle| {
             let _call = fence.shares.fencing.calls.begin_name_change(handle.volume(), || handle.table_path());
             let permit = || fence.allows() && early_until.is_none_or(|until| Instant::now() < until);
@@ -200,9 +186,6 @@ impl Open {
                 Err(storage::Error::NotEmpty) if meant && super::hidden::clear_vetoed(&share, &token, handle, true)? => unlink(),
                 unlinked => unlinked,
             };
-            if let (Ok(Some(_)), Some(removal)) = (&folders, removal) {
-                fence.table.with_custodian(|custodian, _| custodian.note_unconfirmed(removal));
-            }
             Ok(folders?.map(|folders| if syncs { folders.sync() } else { Ok(()) }))
         };
         match self.run(caller, Cost::short_if(!syncs && !recycles), unlink).await {

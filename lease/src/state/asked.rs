@@ -35,6 +35,12 @@ impl State {
         })
     }
 
+    /// True while a server carries this request out.
+    #[doc(hidden)]
+    pub fn is_under_way(&self, request: NfsRequest) -> bool {
+        self.intents_of_request(request).any(|(_, granted)| granted.stands())
+    }
+
     /// True if this node has applied every log entry since the request's newest intent. Only then
     /// does [`has_heard_of`](State::has_heard_of) know the files that other clients created since.
     #[doc(hidden)]

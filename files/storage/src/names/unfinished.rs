@@ -64,6 +64,16 @@ impl Handle {
         })
     }
 
+    /// Waits a moment for the folder's lock. True if somebody still has it.
+    #[doc(hidden)]
+    pub fn is_in_locked_folder(&self) -> Result<bool> {
+        let folder = self.volume.folder_of(&Named::File(self).link())?.0;
+        let lock = folder.changing()?;
+        let is_contended = lock.is_contended();
+        lock.finish();
+        Ok(is_contended)
+    }
+
     /// Removes the file, unless it has been finished or written meanwhile. True if it has removed it.
     #[doc(hidden)]
     pub fn remove_unfinished(&self, permit: Permit<'_>) -> Result<bool> {

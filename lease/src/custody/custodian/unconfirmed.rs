@@ -30,7 +30,7 @@ impl Unconfirmed {
 }
 
 impl Custodian {
-    /// Notes a change that the storage has, and the table has not. One without a key needs no note.
+    /// Notes a change that is made or decided without the table. One without a key needs no note.
     #[doc(hidden)]
     pub fn note_unconfirmed(&mut self, change: Intent) {
         let Some(key) = change.key else { return };
