@@ -139,6 +139,12 @@ pub trait Waiter: Debug + Send + Sync {
     #[doc(hidden)]
     fn note_key_sent(&mut self) {}
 
+    /// True after [`note_key_sent`](Waiter::note_key_sent).
+    #[doc(hidden)]
+    fn has_sent_key(&self) -> bool {
+        false
+    }
+
     /// The delegation that the client wants beside its lasting open, and the name for the delegation's own open.
     #[doc(hidden)]
     fn wanted_delegation(&self) -> Option<(CreateGuid, Delegation)> {

@@ -9,7 +9,9 @@ mod early;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{EarlierTry, Intent, IntentCommand, NameChange, REQUEST_KEYS_SINCE, Rejection, RepeatCommand, RequestKey, State};
+use lease::{
+    EarlierTry, Intent, IntentCommand, NameChange, NfsRequest, REQUEST_KEYS_SINCE, Rejection, RepeatCommand, RequestKey, State,
+};
 use storage::Handle;
 use tenure_boxed::boxed;
 use tenure_sdk::{CallError, PendingCall};
@@ -51,6 +53,14 @@ impl Service {
         Ok(Some(self.table.defer_repeat_command(RepeatCommand::Forget { slot })?))
     }
 
+    /// Gives the table the early changes whose replies may be lost. False if that has failed.
+    pub(crate) async fn record_unconfirmed_changes(&self) -> bool {
+        let changes = self.table.with_custodian(|custodian, _| custodian.take_all_unconfirmed()).unwrap_or_default();
+        let records = changes.into_iter().map(|change| self.ask_about_repeat(RepeatCommand::NoteDone(change)));
+        let recorded = futures::future::try_join_all(records).await;
+        recorded.inspect_err(|error| tracing::warn!(%error, "cannot record the last renames and removals before the stop")).is_ok()
+    }
+
     async fn ask_about_repeat(&self, command: RepeatCommand) -> std::result::Result<(), CallError> {
         self.table.begin_intent_command(&IntentCommand::Repeat(command))?.finish().await.map(drop)
     }
@@ -85,16 +95,8 @@ impl Caller<'_> {
         Ok(())
     }
 
-    /// The same for an early open that deletes its file. However that open ends, the file goes.
-    pub(crate) fn note_early_deletion(&mut self, share: &Share, handle: &Arc<Handle>) {
-        if let Some(intent) = self.keyed_removal(share, handle) {
-            self.waiter.note_key_sent();
-            self.service.table.with_custodian(|custodian, _| custodian.note_unconfirmed(intent));
-        }
-    }
-
     /// The removal of a file, with the request's key. None if the request has no key.
-    fn keyed_removal(&self, share: &Share, handle: &Arc<Handle>) -> Option<Intent> {
+    pub(crate) fn keyed_removal(&self, share: &Share, handle: &Arc<Handle>) -> Option<Intent> {
         let key = self.waiter.request_key()?;
         if handle.stream_name().is_some() {
             return None;
@@ -109,8 +111,16 @@ impl Caller<'_> {
         self.await_table(look).await
     }
 
+    /// Waits while another node still carries out the first try of an NFS creation. The repeat would
+    /// otherwise collide with that node's entry, or remove it as unfinished.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn await_first_try(&mut self, request: NfsRequest) -> Result<()> {
+        self.await_table(move |state| (!state.is_under_way(request)).then_some(())).await
+    }
+
     /// Reads the table until `look` finds something, or the client cancels its request.
-    pub(crate) async fn await_table<T: Send + 'static>(
+    async fn await_table<T: Send + 'static>(
         &mut self,
         look: impl Fn(&State) -> Option<T> + Copy + Send + Sync + 'static,
     ) -> Result<T> {

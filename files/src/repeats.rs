@@ -142,11 +142,7 @@ impl Share {
     }
 
     /// The id and the attributes of the entry that has a client's path.
-    pub(crate) async fn entry_at(
-        self: &Arc<Self>,
-        caller: &mut Caller<'_>,
-        path: SmbPath,
-    ) -> Result<Option<(lease::FileId, storage::Stat)>> {
+    async fn entry_at(self: &Arc<Self>, caller: &mut Caller<'_>, path: SmbPath) -> Result<Option<(lease::FileId, storage::Stat)>> {
         let (share, token, path) = (Arc::clone(self), Arc::clone(&caller.token), self.spelled(caller, path).await?);
         let find = move || {
             share.check_passing(&token, &path)?;

@@ -49,22 +49,25 @@ impl Share {
         caller.wait_for_storage(decided).await.ok_or(Error::Rejected(Rejection::Cancelled))?
     }
 
-    /// Waits while a living node may be making the entry at this path. A new folder has no mode that
-    /// would tell, but its node keeps the lock of the folder above.
+    /// Waits while a living node may be making the entry at this path. An unfinished folder has no
+    /// mark, so this waits for the lock of its parent.
     pub(crate) async fn await_living_maker(self: &Arc<Self>, caller: &mut Caller<'_>, path: &SmbPath, case: Case) -> Result<()> {
         loop {
             let volume = self.volume.clone();
             let path = path.clone();
             let locked_folder = move || {
                 let entry = volume.open_for_request(&path, case)?;
-                Ok(entry.is_in_locked_folder()?.then(|| Folder::beside(&entry.key(), entry.parent())))
+                Ok(entry.folder_stays_locked()?.then(|| Folder::beside(&entry.key(), entry.parent())))
             };
             let folder = match caller.run(self, Cost::Long, locked_folder).await {
-                Ok(None) | Err(storage::Error::NotFound) => return Ok(()),
+                Ok(None) | Err(storage::Error::NotFound | storage::Error::PathNotFound) => return Ok(()),
                 Ok(Some(folder)) => folder,
                 Err(error) => return Err(error.into()),
             };
             caller.check_client_stays()?;
+            if caller.waiter.cancellation().is_cancelled() {
+                return Err(Error::Rejected(Rejection::Cancelled));
+            }
             // A program on the host can have the folder's lock too.
             if !caller.service.read_table(move |state| state.is_created_in(folder)).await? {
                 return Ok(());

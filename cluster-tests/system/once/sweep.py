@@ -23,8 +23,8 @@ from threading import Thread
 
 from harness import raw_smb
 from harness.cluster import EXPORTED, Cluster, put
-from harness.host import PATIENCE, folder
-from harness.mounts import view
+from harness.host import PATIENCE, run
+from harness.mounts import KINDS, below
 from harness.options import OPTIONS, require_known
 from harness.raw import Refused, outcome
 from harness.runner import Checks
@@ -47,8 +47,6 @@ SHARES = {
     "strict": ["permissions=unix", "early_answers=false"],
     "available": ["permissions=unix", "continuously_available=true"],
     "windows": [],
-    # This share lies on FUSE, so the cluster expects calls to land late.
-    "remote": ["permissions=unix"],
 }
 # A rival that takes longer waits for the client's repeat.
 RIVAL_SECONDS = 3
@@ -97,16 +95,15 @@ class Result:
 
 
 class Sweep(Cluster):
-    def __init__(self) -> None:
-        super().__init__()
+    def __init__(self, storage: str = "local") -> None:
+        super().__init__(points=None if storage == "local" else below(KINDS[storage]()))
+        if self.points:
+            # The sweep looks at the folders through the mount of a node that lives.
+            run("mount", "--bind", self.points[RIVAL - 1], self.root)
+            self.callback(run, "umount", "--lazy", self.root)
         self.tracer = Tracer(self.own)
         self.calls = self.enter_context(ThreadPoolExecutor())
         self.numbers = itertools.count()
-        self.tops: dict[str, Path] = {}
-
-    def add(self, share: str) -> None:
-        path = str(view(folder("backing")) / share) if share == "remote" else ""
-        self.tops[share] = self.open_share(share, EXPORTED, *SHARES[share], path=path)
 
     def start(self, node: int, *through: str) -> None:
         self.edit(node, f'"{self.host(node)}:2049"', f'"127.0.0.1:{nfs_port(node)}"')
@@ -138,7 +135,7 @@ class Play:
 
     def __init__(self, sweep: Sweep, share: str, row: Row, fault: Fault | None = None) -> None:
         self.sweep, self.share, self.row, self.fault = sweep, share, row, fault
-        self.folder = put(sweep.tops[share] / f"case{next(sweep.numbers)}", None)
+        self.folder = put(sweep.root / share / f"case{next(sweep.numbers)}", None)
         put(self.folder / "old", "first", 0o666)
         self.rival = row.kind(Place("bob", share, self.folder.name, RIVAL)) if row.rivalry else None
         self.client = row.kind(Place("alice", share, self.folder.name, VICTIM))
@@ -222,15 +219,21 @@ def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
 
 def validate() -> None:
     require_known("--shares", OPTIONS.shares, SHARES)
+    require_known("--storage", OPTIONS.storage, ["local", "gluster", "ceph"])
     require_known("--faults", OPTIONS.faults, [kind.value for kind in Kind])
 
 
-def checks() -> Checks:
-    with Sweep() as sweep:
+def checks_on(storage: str) -> Checks:
+    with Sweep(storage) as sweep:
         sweep.form(3)
         for share in OPTIONS.shares or ["plain"]:
-            sweep.add(share)
+            sweep.open_share(share, EXPORTED, *SHARES[share])
             for kind, row in itertools.product(map(Kind, OPTIONS.faults or ["kill"]), ROWS):
                 # A failed call is over before a rival could act.
                 if kind is not Kind.EIO or not row.rivalry:
-                    yield f"{share}, {kind.value}: {row}", partial(sweep_row, sweep, share, row, kind)
+                    yield f"{storage}, {share}, {kind.value}: {row}", partial(sweep_row, sweep, share, row, kind)
+
+
+def checks() -> Checks:
+    for storage in OPTIONS.storage:
+        yield from checks_on(storage)

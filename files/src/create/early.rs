@@ -29,9 +29,6 @@ pub(super) async fn open(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted
     ask::want_promises(&caller.service, wanted, target);
     let early = caller.service.open_early(ask::request(caller, share, wanted, target)).await?;
     caller.waiter.note_granted(Some((early.opened.open, early.opened.index)));
-    if wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) {
-        caller.note_early_deletion(share, &target.handle);
-    }
     Some(early)
 }
 

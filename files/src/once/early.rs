@@ -1,16 +1,29 @@
-//! Keeps the repeat of a rename or a removal from a newer file, if a lost node may have answered
+//! Stops a repeated rename or removal from acting on a newer file, if a lost node may have answered
 //! its first try early (docs/repeats.md).
 
 use std::sync::Arc;
 
-use lease::{FileKey, Folder, ForeignAccess, Intent, NameChange, Rejection, RepeatCommand, RequestKey};
-use storage::SmbPath;
+use lease::{FileId, FileKey, Folder, ForeignAccess, Intent, NameChange, Rejection, RepeatCommand, RequestKey};
+use storage::{Case, Named, SmbPath};
 use tenure_boxed::boxed;
 
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::repeats::RepeatedChange;
-use crate::share::Share;
+use crate::share::{Cost, Share};
+
+/// The folder in which a path ends, and the entry that has the path.
+struct Place {
+    folder: FileId,
+    entry: Option<Found>,
+}
+
+#[derive(Clone, Copy)]
+enum Found {
+    /// A file or a folder.
+    File(FileId),
+    Special,
+}
 
 impl Share {
     /// Like [`was_done_before`](Share::was_done_before), for a request of Linux' SMB client. It is
@@ -23,19 +36,18 @@ impl Share {
             return self.was_done_before(caller).await;
         };
         caller.enter(self)?;
-        let Some(folder) = self.folder_with_early_change(caller, key, path).await? else {
+        let Some(folder) = self.guarded_folder_of(caller, key, path).await? else {
             return self.was_done_before(caller).await;
         };
-        await_last_custodian(caller, folder).await?;
+        recall_folder(caller, folder).await?;
         if self.was_done_before(caller).await? {
             return Ok(true);
         }
-        let table_path: Arc<str> = self.spelled(caller, path.clone()).await?.to_string().into();
-        match self.entry_at(caller, path.clone()).await? {
-            Some((file, _)) => {
-                caller.service.await_maker(&FileKey { file, ..folder.key() }, folder.id).await;
-                let name = Arc::clone(&table_path);
-                if !caller.service.read_table(move |state| state.is_named_since_custody(folder, file, &name)).await? {
+        let spelled = self.spelled(caller, path.clone()).await?;
+        let table_path: Arc<str> = spelled.to_string().into();
+        match self.locate(caller, &spelled).await?.entry {
+            Some(entry) => {
+                if !self.is_newer_entry(caller, folder, entry, &spelled).await? {
                     return Ok(false);
                 }
                 tracing::warn!(
@@ -44,7 +56,8 @@ impl Share {
                     "a client's rename or removal succeeds without an action: the client's lost node may have made that change, and another client has used the name again"
                 );
             }
-            None if self.has_made(caller, change.clone()).await? => {}
+            // A fenced mount misses files that are there.
+            None if !caller.service.may_miss_files_of(self) && self.has_made(caller, change.clone()).await? => {}
             // The request must not look the name up again, because a newer file may get it.
             None => return Err(storage::Error::NotFound.into()),
         }
@@ -56,7 +69,7 @@ impl Share {
     }
 
     /// The folder of `path`, if another node may have answered a change of this client early there.
-    async fn folder_with_early_change(
+    async fn guarded_folder_of(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
         key: RequestKey,
@@ -64,22 +77,58 @@ impl Share {
     ) -> Result<Option<Folder>> {
         let volume = self.volume.id();
         let server = caller.service.table.id();
-        let find = move |state: &lease::State| state.folders_with_early_changes(key.client, volume, server);
+        let find = move |state: &lease::State| state.guarded_folders(key.client, volume, server);
         let folders = caller.service.read_since_start(caller.session, find).await?;
         if folders.is_empty() {
             return Ok(None);
         }
-        match self.entry_at(caller, path.parent().unwrap_or_default()).await {
-            Ok(parent) => Ok(parent.map(|(id, _)| Folder { volume, id }).filter(|folder| folders.contains(folder))),
-            Err(Error::File(storage::Error::NotFound | storage::Error::PathNotFound)) => Ok(None),
+        let spelled = self.spelled(caller, path.clone()).await?;
+        match self.locate(caller, &spelled).await {
+            Ok(place) => Ok(Some(Folder { volume, id: place.folder }).filter(|folder| folders.contains(folder))),
+            // The request itself gets the error in the form that its client expects.
+            Err(Error::File(storage::Error::NotFound | storage::Error::PathNotFound | storage::Error::AccessDenied)) => Ok(None),
             Err(error) => Err(error),
         }
+    }
+
+    /// True if another client may have given the entry this path after the custodian's last change.
+    async fn is_newer_entry(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        folder: Folder,
+        entry: Found,
+        path: &SmbPath,
+    ) -> Result<bool> {
+        let Found::File(file) = entry else {
+            return caller.service.read_table(move |state| state.has_names_of_other_servers(folder)).await;
+        };
+        // The table hears of a new file only once it is finished.
+        self.await_living_maker(caller, path, Case::Ignored).await?;
+        caller.service.await_maker(&FileKey { file, ..folder.key() }, folder.id).await;
+        let path = path.to_string();
+        caller.service.read_table(move |state| state.was_given_by_other_server(folder, file, &path)).await
+    }
+
+    /// Looks a path of the volume up.
+    async fn locate(self: &Arc<Self>, caller: &mut Caller<'_>, path: &SmbPath) -> Result<Place> {
+        let share = Arc::clone(self);
+        let token = Arc::clone(&caller.token);
+        let path = path.clone();
+        let locate = move || {
+            share.check_passing(&token, &path)?;
+            if let Some((special, 0)) = share.volume.first_special(&path, Case::Ignored)? {
+                return Ok(Place { folder: Named::Special(&special).link().folder, entry: Some(Found::Special) });
+            }
+            let looked = share.volume.lookup(&path)?;
+            Ok(Place { folder: looked.parent, entry: looked.found.map(|found| Found::File(found.id)) })
+        };
+        Ok(caller.run(self, Cost::Long, locate).await?)
     }
 }
 
 /// Waits until the folder's custodian has returned it, or is lost and fenced. Its change could
 /// otherwise land after this node has looked at the name.
-async fn await_last_custodian(caller: &mut Caller<'_>, folder: Folder) -> Result<()> {
+async fn recall_folder(caller: &mut Caller<'_>, folder: Folder) -> Result<()> {
     let service = Arc::clone(&caller.service);
     let recall = ForeignAccess { parent: Some(folder.id), ..ForeignAccess::recalling_folders(folder.volume) };
     let cancel = caller.waiter.cancellation();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use lease::{FileKey, OpenId, Operation};
+use lease::{FileKey, Intent, OpenId, Operation};
 use storage::{ChangedFolders, Handle};
 use tenure_boxed::boxed;
 
@@ -149,7 +149,8 @@ impl Open {
                 caller.service.table.operate(caller.session, id, operation).await.ok();
             }
         }
-        let closed = caller.service.close(caller.session, id).await.map_err(Error::from);
+        let removal = self.unrecorded_removal(caller);
+        let closed = caller.service.close(caller.session, id, removal).await.map_err(Error::from);
         *may_stay = closed == Err(Error::Unavailable) && self.is_kept();
         let (delete, early_until) = closed?;
         if self.is_stream() && !delete {
@@ -169,6 +170,14 @@ impl Open {
             return if self.deletes() { Err(storage::Error::AccessDenied.into()) } else { Ok(()) };
         }
         self.delete_file(caller, early_until).await
+    }
+
+    /// The keyed removal that this close makes, if the open was early and so has sent no key.
+    fn unrecorded_removal(&self, caller: &mut Caller<'_>) -> Option<Intent> {
+        if !self.options.contains(CreateOptions::DELETE_ON_CLOSE) || caller.waiter.has_sent_key() {
+            return None;
+        }
+        caller.keyed_removal(&self.share, &self.handle).inspect(|_| caller.waiter.note_key_sent())
     }
 
     /// Deletes the file whose last open is closed. An early answer allows that only until a time: a node that was paused may have lost the folder.

@@ -57,11 +57,11 @@ impl Open {
         // Linux renames a name, not a file. So of two clients that rename one name, only one may
         // succeed.
         let is_by_name = !asked.is_link && caller.waiter.request_key().is_some();
-        let opened_as = self.entry().named().link();
+        let old_name = self.entry().named().link();
         let mut retry = Retry::new();
         loop {
             let (planned, result) = match self.plan(caller, asked).await {
-                Ok(_) if is_by_name && self.has_left(&opened_as) => return Err(storage::Error::NotFound.into()),
+                Ok(_) if is_by_name && self.has_lost_name(&old_name) => return Err(storage::Error::NotFound.into()),
                 Ok(Some(planned)) => (Some(planned.clone()), self.carry_out(caller, planned, asked.is_link).await),
                 Ok(None) => return Ok(()),
                 // One of the two files has just lost its name.
@@ -76,9 +76,9 @@ impl Open {
 
     /// True if the node has found the file under another name than this one. The rename of a folder
     /// above does not count.
-    fn has_left(&self, link: &Link) -> bool {
+    fn has_lost_name(&self, link: &Link) -> bool {
         let now = self.entry().named().link();
-        let name_of = |link: &Link| link.path.file_name().map(|name| storage::fold(&name.to_string()));
+        let name_of = |link: &Link| link.path.file_name().map(ToString::to_string);
         now.folder != link.folder || name_of(&now) != name_of(link)
     }
 

@@ -82,8 +82,6 @@ impl Inode {
     pub async fn is_of_earlier_try(&self, caller: &mut Caller<'_>, (kind, target): (FileType, &[u8])) -> Result<bool> {
         let is_alike = self.file_type() == kind && self.target().unwrap_or_default() == target;
         let Some(request) = caller.waiter.nfs_request().filter(|_| is_alike) else { return Ok(false) };
-        // The node of the first try may be alive and slow. It would then finish its entry.
-        caller.await_table(move |state| (!state.is_under_way(request)).then_some(())).await?;
         match caller.service.change_for(request).await? {
             Some(AskedChange::Done(file)) => return Ok(file == self.id()),
             Some(AskedChange::InDoubt) if !caller.service.has_expiring_custody(&self.share.config()) => {}

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{
-    CUSTODY_SINCE, Command, CustodyCommand, FIRM_CUSTODY_SINCE, FileKey, Folder, FolderStatus, ForeignAccess, NewName, OpenId,
-    Outcome, Seal, SessionId, State, VolumeId,
+    CUSTODY_SINCE, Command, CustodyCommand, FIRM_CUSTODY_SINCE, FileKey, Folder, FolderStatus, ForeignAccess, Intent, NewName,
+    OpenId, Outcome, RepeatCommand, Seal, SessionId, State, VolumeId,
 };
 use storage::Kind;
 use tenure_sdk::{CallError, Opened};
@@ -176,10 +176,28 @@ impl Service {
     }
 
     /// Closes an open. Returns whether the server has to delete the file, and for an early answer until when it may.
-    pub(crate) async fn close(&self, session: SessionId, open: OpenId) -> Result<(bool, Option<Instant>), CallError> {
+    ///
+    /// `removal` has the key under which a repeat has to find that deletion.
+    pub(crate) async fn close(
+        &self,
+        session: SessionId,
+        open: OpenId,
+        mut removal: Option<Intent>,
+    ) -> Result<(bool, Option<Instant>), CallError> {
         let until = self.early_answer_limit(open);
-        if let Some(Outcome::Closed { delete }) = self.table.answer_early(|| Command::Close { session, open }) {
+        // The folder must not be returned between the answer and the note.
+        let answer = self.table.with_custodian(|custodian, now| {
+            let answer = custodian.answer(&Command::Close { session, open }, now)?;
+            if let Some(removal) = removal.take_if(|_| answer == Outcome::Closed { delete: true }) {
+                custodian.note_unconfirmed(removal);
+            }
+            Some(answer)
+        });
+        if let Some(Outcome::Closed { delete }) = answer.flatten() {
             return Ok((delete, until));
+        }
+        if let Some(removal) = removal {
+            drop(self.table.defer_repeat_command(RepeatCommand::NoteDeletion(removal.into()))?);
         }
         Ok((self.table.close(session, open).await?, None))
     }

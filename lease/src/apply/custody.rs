@@ -12,7 +12,7 @@ use crate::limits::{CUSTODY, OPENS_PER_CUSTODY};
 use crate::mutation::Mutation;
 use crate::oplock::OplockLevel;
 use crate::outcome::{Outcome, Rejection};
-use crate::state::{Answer, Custody, Deleting, File, Firm, FirmStage, HoldId, Needs, State};
+use crate::state::{Answer, Custody, Deleting, File, Firm, FirmStage, HoldId, Needs, RepeatGuard, State};
 use crate::vocabulary::Opening;
 
 /// A server opens a folder early only while it has fewer opens than this, because the check reads each of them.
@@ -87,6 +87,8 @@ impl Step<'_> {
             CustodyCommand::Record(early) => self.record(id, early),
             CustodyCommand::Return(folder) => {
                 if self.state.custody(*folder).is_some_and(|custody| custody.is_of(id)) {
+                    // The server has recorded each change that a client may repeat.
+                    self.state.edit_firm(*folder, |firm| firm.repeat_guard = RepeatGuard::default());
                     self.end_custody(*folder);
                 }
                 Ok(Outcome::Noted)

@@ -30,7 +30,10 @@ impl State {
         }
         let can_name = match self.custody(folder) {
             Some(custody) => {
-                let has_room = |firm: &Firm| firm.clients.len().max(firm.early_changes.clients.len()) < CLIENTS_PER_CUSTODY_MAX;
+                let has_room = |firm: &Firm| {
+                    (!may_reclaim || firm.clients.len() < CLIENTS_PER_CUSTODY_MAX)
+                        && (!may_repeat || firm.repeat_guard.clients.len() < CLIENTS_PER_CUSTODY_MAX)
+                };
                 custody.server == server && custody.until.is_none() && custody.firm.as_ref().is_some_and(has_room)
             }
             None => request.is_some(),
@@ -61,7 +64,7 @@ impl State {
     /// that client.
     fn has_to_name_repeater(&self, grant: &EarlyGrant, server: ServerId) -> bool {
         let firm = self.custody(grant.folder).and_then(|custody| custody.firm.as_ref());
-        let is_named = firm.is_some_and(|firm| firm.early_changes.clients.contains(&grant.client));
+        let is_named = firm.is_some_and(|firm| firm.repeat_guard.clients.contains(&grant.client));
         let takes_name = grant.open.access.0 & Access::DELETE != 0 && !grant.open.created;
         takes_name && self.keeps_for_linux(grant.open.options) && self.strands_opens(server) && !is_named
     }
@@ -114,7 +117,7 @@ impl Step<'_> {
                         name_client(&mut firm.clients, *client);
                     }
                     if *may_repeat {
-                        name_client(&mut firm.early_changes.clients, *client);
+                        name_client(&mut firm.repeat_guard.clients, *client);
                     }
                 });
                 Ok(lent)

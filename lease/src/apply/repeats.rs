@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Step;
-use crate::command::Open;
+use crate::command::{ForeignAccess, Open};
 use crate::custody::Folder;
 use crate::id::{ClientGuid, FileKey, RequestId};
 use crate::intent::{Intent, NameChange, RepeatCommand, RequestKey};
@@ -51,30 +51,38 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// The request's session may have ended, since that is the usual reason for this record.
+    /// Does not check the request's session, because that has usually ended.
     fn note_done(&mut self, id: RequestId, intent: &Arc<Intent>) -> Result<(), Rejection> {
         let key = intent.key.ok_or(Rejection::InvalidParameter)?;
         self.check_intent(id, intent)?;
         self.state.make_room_for_intent(id.server)?;
-        self.state.note_change_of(id, Folder::beside(&intent.file, intent.folder), key.client);
+        self.state.end_guard_of(id, Folder::beside(&intent.file, intent.folder), key.client);
         self.add_intent(Some(id), Arc::clone(intent), Phase::Done(self.state.now().after(CHANGE_KEPT)));
         Ok(())
     }
 
-    /// Notes a new file or folder for the guard of early changes. That happens before the open
+    /// Notes a new file or folder for the repeat guard. That happens before the open
     /// waits for anything, because the entry is on the storage already.
     pub(super) fn note_new_entry(&mut self, id: RequestId, open: &Open, client: ClientGuid) {
         let Some(parent) = open.parent.filter(|_| open.file.stream.is_none()) else { return };
         let folder = Folder::beside(&open.file, parent);
-        self.state.note_change_of(id, folder, client);
+        self.state.end_guard_of(id, folder, client);
         self.state.note_given_name(id, folder, open.file.file, &open.name);
     }
 
-    /// Notes a rename, a link or a removal for the guard of early changes.
+    /// Notes the report of a special file, which names only its folder.
+    pub(super) fn note_unnamed_entry(&mut self, id: RequestId, access: &ForeignAccess) {
+        let folder = Folder::beside(&access.file, access.parent.unwrap_or_default());
+        if *access == ForeignAccess::changing_folder(folder) {
+            self.state.note_given_name(id, folder, access.file.file, "");
+        }
+    }
+
+    /// Ends the asking client's repeat guard, and notes the new name for the guards of others.
     pub(super) fn note_intended_names(&mut self, id: RequestId, intent: &Intent) {
         if let Some(key) = intent.key {
             for folder in intent.folders() {
-                self.state.note_change_of(id, Folder::beside(&intent.file, folder), key.client);
+                self.state.end_guard_of(id, Folder::beside(&intent.file, folder), key.client);
             }
         }
         if let Some(name) = intent.new_name() {

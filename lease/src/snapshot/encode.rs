@@ -213,7 +213,7 @@ fn custody(Custody { server, incarnation, first_open, recorded, until, firm }: &
 }
 
 fn firm_custody(part: Firm) -> wire::Firm {
-    let Firm { path, for_changes, stage, has_orphans, used, has_lost_writes, clients, awaits_reclaims, has_rivals, early_changes } =
+    let Firm { path, for_changes, stage, has_orphans, used, has_lost_writes, clients, awaits_reclaims, has_rivals, repeat_guard } =
         part;
     let guids = |clients: Vec<crate::ClientGuid>| clients.into_iter().map(|client| guid(client.to_bytes())).collect();
     wire::Firm {
@@ -230,8 +230,8 @@ fn firm_custody(part: Firm) -> wire::Firm {
         clients: guids(clients),
         awaits_reclaims,
         has_rivals,
-        changing_clients: guids(early_changes.clients),
-        given_names: early_changes.given_names,
+        guarded_clients: guids(repeat_guard.clients),
+        given_names: repeat_guard.given_names,
     }
 }
 

@@ -12,7 +12,7 @@ use crate::command::{Access, Disposition, Open, Share};
 use crate::custody::{EarlyCommand, Folder};
 use crate::id::{ClientGuid, FileId, LeaseKey, OpenId, ServerId};
 use crate::levels::FIRM_CUSTODY_SINCE;
-use crate::state::{Custody, EarlyChanges, File, HoldId, OpenRecord, Own, Role, Session, Standing, State};
+use crate::state::{Custody, File, HoldId, OpenRecord, Own, RepeatGuard, Role, Session, Standing, State};
 
 /// The most used files that the table notes for one folder. Beyond it, every file counts as used.
 const USED_FILES_MAX: usize = 2048;
@@ -37,7 +37,7 @@ pub(crate) struct Firm {
     pub(crate) awaits_reclaims: bool,
     /// Another client has used a file of the folder since `has_orphans` became true.
     pub(crate) has_rivals: bool,
-    pub(crate) early_changes: EarlyChanges,
+    pub(crate) repeat_guard: RepeatGuard,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,7 +74,7 @@ impl Firm {
             clients: Vec::new(),
             awaits_reclaims: false,
             has_rivals: false,
-            early_changes: EarlyChanges::default(),
+            repeat_guard: RepeatGuard::default(),
         }
     }
 

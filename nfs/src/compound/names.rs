@@ -40,9 +40,8 @@ impl Compound {
         name: &Name,
         wanted: (FileType, &[u8]),
     ) -> Result<Option<Inode>> {
-        if self.repeated.is_none() {
-            return Ok(None);
-        }
+        let Some(request) = self.repeated else { return Ok(None) };
+        caller.await_first_try(request).await?;
         let Some(found) = folder.look_for(caller, name).await? else { return Ok(None) };
         Ok(found.is_of_earlier_try(caller, wanted).await?.then_some(found))
     }

@@ -107,6 +107,10 @@ impl Waiter for Context {
         self.compound.records.recorded_slot = self.compound.related.key.map(|key| key.slot).or(self.compound.records.recorded_slot);
     }
 
+    fn has_sent_key(&self) -> bool {
+        self.compound.records.recorded_slot.is_some()
+    }
+
     fn purpose(&self) -> Option<Purpose> {
         self.purpose
     }

@@ -66,7 +66,7 @@ impl Handle {
 
     /// Waits a moment for the folder's lock. True if somebody still has it.
     #[doc(hidden)]
-    pub fn is_in_locked_folder(&self) -> Result<bool> {
+    pub fn folder_stays_locked(&self) -> Result<bool> {
         let folder = self.volume.folder_of(&Named::File(self).link())?.0;
         let lock = folder.changing()?;
         let is_contended = lock.is_contended();

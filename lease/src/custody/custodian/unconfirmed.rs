@@ -35,7 +35,7 @@ impl Custodian {
     pub fn note_unconfirmed(&mut self, change: Intent) {
         let Some(key) = change.key else { return };
         let has_folder = matches!(self.folders.get(&folder_of(&change)), Some(Borrowed::Held { .. } | Borrowed::Recalled));
-        // The open is closed by the time of the record.
+        // The table would refuse a record that names a closed open.
         let change = Arc::new(Intent { through: None, ..change });
         if has_folder {
             self.unconfirmed.by_slot.insert(key.slot, change);
@@ -44,15 +44,22 @@ impl Custodian {
         }
     }
 
-    /// Takes the change of a slot, if the table does not have it and its key `is_meant`.
+    /// Removes the slot's unsent change, if `matches` accepts its key.
     #[doc(hidden)]
-    pub fn take_unconfirmed(&mut self, slot: u64, is_meant: impl Fn(RequestKey) -> bool) -> Option<Arc<Intent>> {
-        let is_taken = |change: &Arc<Intent>| change.key.is_some_and(|key| key.slot == slot && is_meant(key));
+    pub fn take_unconfirmed(&mut self, slot: u64, matches: impl Fn(RequestKey) -> bool) -> Option<Arc<Intent>> {
+        let is_taken = |change: &Arc<Intent>| change.key.is_some_and(|key| key.slot == slot && matches(key));
         if self.unconfirmed.by_slot.get(&slot).is_some_and(is_taken) {
             return self.unconfirmed.by_slot.remove(&slot);
         }
         let place = self.unconfirmed.due.iter().position(is_taken)?;
         Some(self.unconfirmed.due.remove(place))
+    }
+
+    /// Removes all unsent changes. A server that stops returns no folder, and has to record them.
+    #[doc(hidden)]
+    pub fn take_all_unconfirmed(&mut self) -> Vec<Arc<Intent>> {
+        let Unconfirmed { by_slot, due } = std::mem::take(&mut self.unconfirmed);
+        due.into_iter().chain(by_slot.into_values()).collect()
     }
 
     /// Takes the changes that the owner has to record ahead of the next

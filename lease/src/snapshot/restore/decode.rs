@@ -118,7 +118,7 @@ fn firm_custody(message: wire::Firm) -> Option<Firm> {
         clients,
         awaits_reclaims,
         has_rivals,
-        changing_clients,
+        guarded_clients,
         given_names,
     } = message;
     let guids =
@@ -134,7 +134,7 @@ fn firm_custody(message: wire::Firm) -> Option<Firm> {
         clients: guids(clients),
         awaits_reclaims,
         has_rivals,
-        early_changes: crate::state::EarlyChanges { clients: guids(changing_clients), given_names },
+        repeat_guard: crate::state::RepeatGuard { clients: guids(guarded_clients), given_names },
     })
 }
 

@@ -44,7 +44,7 @@ pub(in crate::snapshot) struct Firm {
     #[prost(bool, tag = "9")]
     pub(in crate::snapshot) has_rivals: bool,
     #[prost(message, repeated, tag = "10")]
-    pub(in crate::snapshot) changing_clients: Vec<super::Guid>,
+    pub(in crate::snapshot) guarded_clients: Vec<super::Guid>,
     #[prost(fixed64, repeated, tag = "11")]
     pub(in crate::snapshot) given_names: Vec<u64>,
 }

@@ -26,7 +26,7 @@ pub(super) struct BorrowForClientRecord {
     #[prost(bytes = "vec", tag = "2")]
     client: Vec<u8>,
     #[prost(bool, tag = "3")]
-    only_repeats: bool,
+    gets_no_durable_opens: bool,
     #[prost(bool, tag = "4")]
     may_repeat: bool,
 }
@@ -73,7 +73,7 @@ impl TryFrom<&EarlyCommand> for EarlyRecord {
                 EarlyRecord::BorrowForClient(Box::new(BorrowForClientRecord {
                     borrow,
                     client,
-                    only_repeats: !may_reclaim,
+                    gets_no_durable_opens: !may_reclaim,
                     may_repeat,
                 }))
             }
@@ -103,7 +103,7 @@ impl TryFrom<EarlyRecord> for EarlyCommand {
                     path: path.into(),
                     for_changes,
                     client,
-                    may_reclaim: !record.only_repeats,
+                    may_reclaim: !record.gets_no_durable_opens,
                     may_repeat: record.may_repeat,
                 }
             }

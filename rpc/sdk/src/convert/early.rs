@@ -26,14 +26,14 @@ pub fn newer_action_from(command: Option<&Wire>) -> Result<Action, BadField> {
             path: name("path", path)?,
             for_changes: *for_changes,
         }),
-        Wire::BorrowForClient(pb::BorrowForClient { borrow, client, only_repeats, may_repeat }) => {
+        Wire::BorrowForClient(pb::BorrowForClient { borrow, client, gets_no_durable_opens, may_repeat }) => {
             let pb::BorrowFirmly { folder, path, for_changes } = borrow.as_ref().ok_or_else(|| BadField::missing("borrow"))?;
             Action::Early(EarlyCommand::BorrowForClient {
                 folder: file_key(folder.as_ref())?.into(),
                 path: name("path", path)?,
                 for_changes: *for_changes,
                 client: client_guid(client)?,
-                may_reclaim: !only_repeats,
+                may_reclaim: !gets_no_durable_opens,
                 may_repeat: *may_repeat,
             })
         }
@@ -84,7 +84,7 @@ pub(crate) fn early_command_to(command: EarlyCommand) -> Option<Wire> {
             Wire::BorrowForClient(pb::BorrowForClient {
                 borrow: Some(borrow),
                 client: client.to_bytes().to_vec(),
-                only_repeats: !may_reclaim,
+                gets_no_durable_opens: !may_reclaim,
                 may_repeat,
             })
         }

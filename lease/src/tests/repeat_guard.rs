@@ -38,11 +38,11 @@ impl World {
     }
 
     fn guards(&self, of: u128, asking: u64) -> bool {
-        self.state.folders_with_early_changes(client(of), folder().volume, ServerId::new(asking)) == [folder()]
+        self.state.guarded_folders(client(of), folder().volume, ServerId::new(asking)) == [folder()]
     }
 
     fn is_new_at(&self, number: u128, path: &str) -> bool {
-        self.state.is_named_since_custody(folder(), file(number).file, path)
+        self.state.was_given_by_other_server(folder(), file(number).file, path)
     }
 
     fn lose_custodian(&mut self) {
@@ -104,4 +104,22 @@ fn a_living_custodian_records_a_change_after_the_end_of_its_session() {
     world.repeat(1, RepeatCommand::NoteDone(Arc::new(rename(1, None).with_key(Some(of_smb(first)))))).unwrap();
     let second = world.session(2, 1, 2);
     assert_eq!(world.state.earlier_try(of_smb(second)), Some(EarlierTry::Done));
+}
+
+#[test]
+fn the_return_of_a_folder_ends_its_guard_although_orphans_keep_its_record() {
+    let (mut world, _) = World::with_custodian();
+    world.state.edit_firm(folder(), |firm| firm.has_orphans = true);
+    world.ask(1, Command::Custody(crate::CustodyCommand::Return(folder())));
+    assert!(world.state.may_have_orphans_in(folder()));
+    assert!(!world.guards(1, 2));
+}
+
+#[test]
+fn a_special_file_counts_as_a_given_name() {
+    let (mut world, _) = World::with_custodian();
+    world.lose_custodian();
+    assert!(!world.state.has_names_of_other_servers(folder()));
+    world.ask(2, Command::ForeignAccess(crate::ForeignAccess::changing_folder(folder())));
+    assert!(world.state.has_names_of_other_servers(folder()));
 }
