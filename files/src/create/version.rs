@@ -8,7 +8,7 @@ use storage::Error::{Exists, NotFound, WriteProtected};
 use storage::{Handle, Resolve, Stat};
 use tenure_boxed::boxed;
 
-use super::rights::{self, Rights};
+use super::authorize::{self, Rights};
 use super::{Created, Wanted};
 use crate::audit::Audited;
 use crate::budget::Kept;
@@ -76,7 +76,7 @@ fn find(
     let stat = handle.stat()?;
     wanted.allowed_on(&stat)?;
     // Windows grants an open for writing, and refuses the write.
-    let mut rights = rights::of_existing(&share, token, wanted, &handle, &stat)?;
+    let mut rights = authorize::of_existing(&share, token, wanted, &handle, &stat)?;
     rights.granted &= READING | wanted.desired;
     handle.forget_above();
     Ok((share, handle, stat, rights))

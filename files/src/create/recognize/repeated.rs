@@ -11,9 +11,9 @@ use storage::Error::Exists;
 use storage::{Extra, Handle, Kind, Stat, Times, UnixChange};
 use tenure_boxed::boxed;
 
-use super::wanted::OF_LINUX;
-use super::{Created, Wanted, rights};
 use crate::caller::Caller;
+use crate::create::wanted::OF_LINUX;
+use crate::create::{Created, Wanted, authorize};
 use crate::error::Result;
 use crate::open::Open;
 use crate::repeats::{Changer, NameEvent};
@@ -33,7 +33,7 @@ fn age(stat: &Stat) -> Duration {
 
 impl Wanted {
     /// True if the entry that this request makes gets the mark of its client.
-    pub(super) fn gets_mark(&self) -> bool {
+    pub(in crate::create) fn gets_mark(&self) -> bool {
         self.options.contains(OF_LINUX) && self.disposition == CreateDisposition::Create && self.path.stream().is_none()
     }
 }
@@ -63,7 +63,7 @@ impl Share {
             if !is_alike || !(is_marked || is_unfinished) || share.is_read_only_for(&token) || !share.reaches(&entry.path()) {
                 return Err(Exists);
             }
-            let permissions = rights::permissions_of_new(&share, &token, &asked, (entry.above(), kind))?;
+            let permissions = authorize::permissions_of_new(&share, &token, &asked, (entry.above(), kind))?;
             service.allows().then_some(()).ok_or(storage::Error::Unavailable)?;
             // Of two clients that repeat the same creation, only one gets an unfinished entry.
             entry.change_extra(Extra::Maker, |now| if now == found { Ok(mark.to_vec()) } else { Err(Exists) })?;
@@ -154,7 +154,7 @@ impl Open {
             && let Err(error) = self.run(caller, Cost::Long, overwrite_mark).await
             && error != storage::Error::NotFound
         {
-            tracing::warn!(file = %self.key, %error, "cannot remove the client's mark from a new file; after a failover that client could create it a second time");
+            tracing::warn!(target: "smb_service::create::repeated", file = %self.key, %error, "cannot remove the client's mark from a new file; after a failover that client could create it a second time");
         }
     }
 }

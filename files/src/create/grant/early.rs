@@ -5,16 +5,22 @@ use std::sync::Arc;
 use lease::{FileId, OpenId};
 use storage::Attributes;
 
-use super::target::Target;
-use super::{Created, Wanted, ask};
+use super::ask;
 use crate::caller::{Caller, Purpose};
+use crate::create::resolve::Target;
+use crate::create::{Created, Wanted};
 use crate::error::{Error, Result};
 use crate::service::OpenedEarly;
 use crate::share::{Cost, Share};
 use crate::terms::{CreateOptions, ShareAccess};
 
 /// Grants an open without the log. None if the log has to decide.
-pub(super) async fn open(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Option<OpenedEarly> {
+pub(in crate::create) async fn open(
+    caller: &mut Caller<'_>,
+    share: &Share,
+    wanted: &Wanted,
+    target: &Target,
+) -> Option<OpenedEarly> {
     // The maker of a file gets rights that a later check may refuse, so it could not reclaim them.
     let could_reclaim_rights =
         target.rights.maximal.contains(target.rights.granted) && !wanted.attributes.contains(Attributes::READONLY);
@@ -35,7 +41,7 @@ pub(super) async fn open(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted
 /// Checks that a file still lies in the `folder` that its open has named, since custody protects a
 /// file by its folder. The file of an `early` open must have no second name either. Returns true if
 /// the file may no longer have the requested name.
-pub(super) async fn check_folder(
+pub(in crate::create) async fn check_folder(
     caller: &mut Caller<'_>,
     share: &Share,
     target: &Target,
@@ -51,7 +57,11 @@ pub(super) async fn check_folder(
 }
 
 /// Has the table record an early open before its answer, if the open cannot stay unrecorded.
-pub(super) async fn record_if_needed(caller: &mut Caller<'_>, share: &Share, Created { open, stat, .. }: &Created) -> Result<()> {
+pub(in crate::create) async fn record_if_needed(
+    caller: &mut Caller<'_>,
+    share: &Share,
+    Created { open, stat, .. }: &Created,
+) -> Result<()> {
     if stat.kind == storage::Kind::File && stat.links > 1 {
         // The lookup has used a cached number of links.
         Box::pin(leave_to_table(caller, share, Some(open.id))).await

@@ -9,9 +9,10 @@ use storage::Error::{AccessDenied, InvalidName, IsDirectory, NotDirectory, NotFo
 use tenure_boxed::boxed;
 use tenure_sdk::CallError;
 
-use super::wanted::OF_LINUX;
-use super::{Created, Reconnecting, Wanted, ask, find};
 use crate::caller::Caller;
+use crate::create::grant::ask;
+use crate::create::wanted::OF_LINUX;
+use crate::create::{Created, Reconnecting, Wanted, resolve};
 use crate::error::{Error, Result};
 use crate::service::Maker;
 use crate::share::Share;
@@ -65,7 +66,7 @@ impl Share {
         wanted.path = self.spelled(caller, wanted.path).await?;
         let wanted = Arc::new(wanted.checked(&self.config(), &caller.token)?);
         let (service, cancel) = (Arc::clone(&caller.service), caller.waiter.cancellation());
-        let target = find::find(caller, self, &wanted, &Maker::new(&service, self, None)).await?.0;
+        let target = resolve::resolve(caller, self, &wanted, &Maker::new(&service, self, None)).await?.0;
         // The table does not notice a use of the file under a name in another folder.
         let target = target.filter(|target| !target.linked).ok_or(NotFound)?;
         let command = EarlyCommand::Reclaim { id, seal, open: Box::new(ask::request(caller, self, &wanted, &target)) };

@@ -12,9 +12,10 @@ use storage::{Handle, Stat};
 use tenure_sdk::Opened;
 
 use super::again::{Regranted, serve_again};
-use super::prepare::prepare;
-use super::{Created, Wanted, ask, withdraw};
 use crate::caller::Caller;
+use crate::create::finish::{prepare, withdraw};
+use crate::create::grant::ask;
+use crate::create::{Created, Wanted};
 use crate::error::{Error, Result};
 use crate::notify::Event;
 use crate::open::Open;
@@ -23,7 +24,11 @@ use crate::terms::{AccessMask, CreateAction, CreateDisposition, ShareAccess};
 
 /// Asks the table for the open of an earlier request. None means that the request has to run as an
 /// ordinary CREATE.
-pub(super) async fn find_and_answer(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &Arc<Wanted>) -> Result<Option<Created>> {
+pub(in crate::create) async fn find_and_answer(
+    caller: &mut Caller<'_>,
+    share: &Arc<Share>,
+    wanted: &Arc<Wanted>,
+) -> Result<Option<Created>> {
     let asked_at = Instant::now();
     let Some(opened) = ask::ask_replay(caller, share, wanted).await? else { return Ok(None) };
     Box::pin(answer(caller, share, wanted, (opened, asked_at))).await
@@ -31,7 +36,7 @@ pub(super) async fn find_and_answer(caller: &mut Caller<'_>, share: &Arc<Share>,
 
 /// Gives the client the open of its first request. If that open is of no use any more, this
 /// closes it and returns none.
-pub(super) async fn answer(
+pub(in crate::create) async fn answer(
     caller: &mut Caller<'_>,
     share: &Arc<Share>,
     wanted: &Arc<Wanted>,

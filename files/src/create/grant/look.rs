@@ -5,9 +5,9 @@ use std::sync::Arc;
 use lease::{Access, Operation, OplockLevel};
 use storage::Stat;
 
-use super::target::Target;
-use super::{Created, Wanted};
 use crate::caller::Caller;
+use crate::create::resolve::Target;
+use crate::create::{Created, Wanted};
 use crate::error::Result;
 use crate::notify::Event;
 use crate::open::Open;
@@ -20,19 +20,24 @@ fn only_looks(wanted: &Wanted, access: AccessMask) -> bool {
 }
 
 /// True if an open with these rights caches nothing, changes no data, and takes no part in share modes.
-pub(super) fn takes_nothing(wanted: &Wanted, access: AccessMask) -> bool {
+pub(in crate::create) fn takes_nothing(wanted: &Wanted, access: AccessMask) -> bool {
     let plain = wanted.lease.is_none() && wanted.oplock == OplockLevel::None && wanted.durable.is_none() && wanted.app.is_none();
     let changes = wanted.overwrites() || wanted.replay;
     plain && !changes && wanted.allocation.is_none() && Access(access.bits()).is_stat_beside_oplocks()
 }
 
 /// The same before the rights are known.
-pub(super) fn may_only_look(wanted: &Wanted) -> bool {
+pub(in crate::create) fn may_only_look(wanted: &Wanted) -> bool {
     only_looks(wanted, wanted.desired)
 }
 
 /// Opens the file without the table, if that is enough. A new one is told to its folder. None if the table has to be asked.
-pub(super) async fn open(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &Wanted, target: &Target) -> Result<Option<Created>> {
+pub(in crate::create) async fn open(
+    caller: &mut Caller<'_>,
+    share: &Arc<Share>,
+    wanted: &Wanted,
+    target: &Target,
+) -> Result<Option<Created>> {
     if !only_looks(wanted, target.rights.granted) || target.made && !wanted.extended.is_empty() {
         return Ok(None);
     }
@@ -57,14 +62,14 @@ pub(super) async fn open(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &W
 }
 
 /// An open that the table does not know.
-pub(super) fn unrecorded(caller: &Caller<'_>, share: &Arc<Share>, wanted: &Wanted, target: &Target) -> Open {
+pub(in crate::create) fn unrecorded(caller: &Caller<'_>, share: &Arc<Share>, wanted: &Wanted, target: &Target) -> Open {
     let mut open = Open::new(caller.service.next_look(), share, Arc::clone(&target.handle), target.rights.granted, wanted.options);
     (open.look, open.linked) = (Some(tokio::sync::OnceCell::new()), target.linked);
     open.with_reader(target.reader.clone())
 }
 
 /// Gives such an open to its client. The service records it if it lasts.
-pub(super) fn created(caller: &Caller<'_>, open: Open, target: &Target, stat: Stat) -> Created {
+pub(in crate::create) fn created(caller: &Caller<'_>, open: Open, target: &Target, stat: Stat) -> Created {
     let open = Arc::new(open);
     // An open for a rename or a deletion ends with its frame. If recorded during a slow rename, the
     // open could stay in the table after its close and block the client's next open.

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use lease::{Access, ForeignAccess, Operation, Rejection, Share as ShareMode};
 use storage::{FirstLook, Handle, JustOpened, Kind, Stat};
 
-use super::Wanted;
-use super::rights::Rights;
 use crate::budget::Reader;
 use crate::caller::{Caller, SilentWaiter};
+use crate::create::Wanted;
+use crate::create::authorize::Rights;
 use crate::error::{Error, Result};
 use crate::notify::Event;
 use crate::open::Open;
@@ -17,26 +17,26 @@ use crate::terms::{AccessMask, CreateOptions};
 
 /// The file or the stream that a request opens.
 #[derive(Debug, Clone)]
-pub(super) struct Target {
-    pub(super) handle: Arc<Handle>,
-    pub(super) first_look: Option<Box<FirstLook>>,
-    pub(super) rights: Rights,
+pub(in crate::create) struct Target {
+    pub(in crate::create) handle: Arc<Handle>,
+    pub(in crate::create) first_look: Option<Box<FirstLook>>,
+    pub(in crate::create) rights: Rights,
     /// Whether it was made just now.
-    pub(super) made: bool,
+    pub(in crate::create) made: bool,
     /// Whether the file has other names too.
-    pub(super) linked: bool,
+    pub(in crate::create) linked: bool,
     /// Another client may have made it a moment ago.
-    pub(super) may_be_new: bool,
+    pub(in crate::create) may_be_new: bool,
     /// What the host says of it, if it was there.
-    pub(super) stat: Option<Stat>,
+    pub(in crate::create) stat: Option<Stat>,
     /// The shared descriptor that the handle uses.
-    pub(super) reader: Option<Arc<Reader>>,
+    pub(in crate::create) reader: Option<Arc<Reader>>,
     /// The file that was made with it, if it is a stream of a new one.
     base: Option<Arc<Handle>>,
 }
 
 impl Target {
-    pub(super) fn new(opened: JustOpened, rights: Rights, made: bool, base: Option<Arc<Handle>>) -> Target {
+    pub(in crate::create) fn new(opened: JustOpened, rights: Rights, made: bool, base: Option<Arc<Handle>>) -> Target {
         let (mut handle, first_look) = opened.into_parts();
         handle.forget_above();
         Target {
@@ -54,7 +54,7 @@ impl Target {
 
     /// Ends a request that has failed with this `error`. Its new file stays if the client gets no
     /// answer, because the client's repeat may have got that file through another node.
-    pub(super) async fn give_up(self, caller: &Caller<'_>, share: &Arc<Share>, wanted: &Wanted, error: Error) {
+    pub(in crate::create) async fn give_up(self, caller: &Caller<'_>, share: &Arc<Share>, wanted: &Wanted, error: Error) {
         let is_unanswered =
             matches!(error, Error::Unavailable | Error::Rejected(Rejection::NoSuchSession)) || caller.waiter.has_gone();
         let stays = is_unanswered && caller.service.has_request_keys() && !wanted.options.contains(CreateOptions::DELETE_ON_CLOSE);
@@ -66,7 +66,7 @@ impl Target {
             let access = ForeignAccess { file: handle.key(), parent: Some(handle.parent()), operation: Operation::SetAttributes };
             // If the table cannot be told, this incarnation ends, and that breaks the same leases.
             if let Err(error) = Box::pin(caller.service.table.foreign_access(&access)).await {
-                tracing::debug!(path = %handle.path(), %error, "cannot break the leases on the folder of a new file");
+                tracing::debug!(target: "smb_service::create::target", path = %handle.path(), %error, "cannot break the leases on the folder of a new file");
             }
         }
     }
@@ -76,12 +76,12 @@ impl Target {
     }
 
     /// Takes back what was made for an open that came to nothing. The client's session may have ended, so the service uses its own.
-    pub(super) async fn take_back(self, caller: &Caller<'_>, share: &Arc<Share>) {
+    pub(in crate::create) async fn take_back(self, caller: &Caller<'_>, share: &Arc<Share>) {
         for handle in self.into_made() {
             let path = handle.path();
             // Boxed, so that requests that succeed do not carry its size.
             if let Err(error) = Box::pin(report_and_take_back(caller, share, handle)).await {
-                tracing::debug!(%path, %error, "cannot remove the file that a failed open made; the file remains");
+                tracing::debug!(target: "smb_service::create::target", %path, %error, "cannot remove the file that a failed open made; the file remains");
             }
         }
     }

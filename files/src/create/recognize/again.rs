@@ -10,11 +10,11 @@ use storage::{Handle, SmbPath, fold};
 use tenure_boxed::boxed;
 use tenure_sdk::{CallError, Reconnected};
 
-use super::Created;
-use super::rights::maximal;
-use super::wanted::OF_LINUX;
 use crate::budget::Kept;
 use crate::caller::Caller;
+use crate::create::Created;
+use crate::create::authorize::maximal;
+use crate::create::wanted::OF_LINUX;
 use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::share::{Cost, Share};
@@ -36,14 +36,14 @@ pub struct Reconnecting {
 }
 
 /// An open that the table has given to the session.
-pub(super) struct Regranted {
-    pub(super) id: OpenId,
-    pub(super) seal: Option<Seal>,
-    pub(super) create_guid: Option<CreateGuid>,
-    pub(super) before: OpenedAs,
-    pub(super) lease: Option<Grant>,
-    pub(super) oplock: OplockLevel,
-    pub(super) durable: Option<Durable>,
+pub(in crate::create) struct Regranted {
+    pub(in crate::create) id: OpenId,
+    pub(in crate::create) seal: Option<Seal>,
+    pub(in crate::create) create_guid: Option<CreateGuid>,
+    pub(in crate::create) before: OpenedAs,
+    pub(in crate::create) lease: Option<Grant>,
+    pub(in crate::create) oplock: OplockLevel,
+    pub(in crate::create) durable: Option<Durable>,
 }
 
 impl Share {
@@ -54,7 +54,7 @@ impl Share {
     }
 
     /// The open keeps its `seal`, because the client expects the same handle as before.
-    pub(super) async fn reconnect_with(
+    pub(in crate::create) async fn reconnect_with(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
         wanted: Reconnecting,
@@ -165,7 +165,7 @@ async fn file_known_as(caller: &Caller<'_>, request: &Reconnect, path: &SmbPath)
 }
 
 /// Opens the file, unless the session has it open or the request has `found` it. The open keeps the rights that it was granted, as far as its share still allows them.
-pub(super) async fn serve_again(
+pub(in crate::create) async fn serve_again(
     caller: &mut Caller<'_>,
     share: &Arc<Share>,
     regranted: Regranted,

@@ -1,4 +1,6 @@
-//! The file that a request means: the one that is there, or a new one.
+//! Step 2 of a CREATE: finds the file that the path names, or makes it.
+
+mod target;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,8 +9,9 @@ use identity::Token;
 use lease::{FileKey, Rejection};
 use storage::{Attributes, Error, Extra, Handle, Kind, NewEntry, SmbPath};
 
-use super::target::Target;
-use super::{Wanted, look, rights};
+pub(super) use self::target::Target;
+use super::grant::look;
+use super::{Wanted, authorize};
 use crate::budget::Descriptors;
 use crate::caller::Caller;
 use crate::error::{Error as ServiceError, Result};
@@ -21,7 +24,7 @@ use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
 const NEW_FOR: Duration = Duration::from_secs(3);
 
 /// Opens the file that is there, or makes it: before the table is asked, since that knows files by their ids. None if it came or went in between.
-pub(super) async fn find(
+pub(super) async fn resolve(
     caller: &mut Caller<'_>,
     share: &Arc<Share>,
     wanted: &Arc<Wanted>,
@@ -88,10 +91,10 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
         if wanted.replay && !share.is_read_only_for(token) && is_made_by(&handle, wanted, maker)? {
             // Its node was lost before the table knew of it.
             let rights = if wanted.gets_mark() || wanted.persistent().is_some() {
-                rights::of_new(share, token, wanted, &handle)?
+                authorize::of_new(share, token, wanted, &handle)?
             } else {
                 // The file keeps this CreateGuid for good, so its creator gets no extra rights.
-                rights::of_existing(share, token, wanted, &handle, &handle.stat()?)?
+                authorize::of_existing(share, token, wanted, &handle, &handle.stat()?)?
             };
             return Ok(Found::Target(Some(Target::new(handle, rights, true, None))));
         }
@@ -112,9 +115,9 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
         // The creator of a file gets its rights whatever the mode, also when it repeats its request after a failover.
         let is_repeated = stat.size == 0 && !share.is_read_only_for(token) && has_verifier(&handle, wanted)?;
         let rights = if is_repeated {
-            rights::of_new(share, token, wanted, &handle)
+            authorize::of_new(share, token, wanted, &handle)
         } else {
-            rights::of_existing(share, token, wanted, &handle, &stat)
+            authorize::of_existing(share, token, wanted, &handle, &stat)
         };
         let rights = match rights {
             Err(ServiceError::File(Error::NotFound)) => return Ok(Found::Target(None)),
@@ -176,7 +179,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<
     let announce = |folder| maker.announce(folder, path);
     let (mut base, mut of_stream) = (None, None);
     let kind = if directory { Kind::Directory } else { Kind::File };
-    let permissions = |folders: &[Vec<u8>]| rights::permissions_of_new(share, token, wanted, (folders, kind));
+    let permissions = |folders: &[Vec<u8>]| authorize::permissions_of_new(share, token, wanted, (folders, kind));
     let new = NewEntry { kind, attributes: wanted.attributes, case: wanted.case(), maker: None };
     if !directory && path.stream_name().is_some() {
         // A stream makes its file with it (MS-FSA 2.1.5.1.1).
@@ -185,7 +188,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<
                 share.changes.tell(&[Event::added(&file)]);
                 base = Some(Arc::new(file.into_handle()));
             }
-            Err(Error::Exists) => match rights::of_new_stream(share, token, wanted)? {
+            Err(Error::Exists) => match authorize::of_new_stream(share, token, wanted)? {
                 Some(rights) => of_stream = Some(rights),
                 None => return Ok(None),
             },
@@ -196,7 +199,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<
     match share.volume.create_announced(path, NewEntry { maker: maker.mark.get().copied().or(guid), ..new }, &announce, permissions)
     {
         Ok(handle) => {
-            let rights = of_stream.map_or_else(|| rights::of_new(share, token, wanted, &handle), Ok)?;
+            let rights = of_stream.map_or_else(|| authorize::of_new(share, token, wanted, &handle), Ok)?;
             Ok(Some(Target::new(handle, rights, true, base)))
         }
         // Another client was quicker, or the file of the stream has gone.

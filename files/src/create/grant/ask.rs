@@ -9,9 +9,9 @@ use lease::{
 use storage::Kind;
 use tenure_sdk::{CallError, Opened};
 
-use super::Wanted;
-use super::target::Target;
 use crate::caller::Caller;
+use crate::create::Wanted;
+use crate::create::resolve::Target;
 use crate::error::Result;
 use crate::recycle;
 use crate::service::Service;
@@ -19,7 +19,7 @@ use crate::share::Share;
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
 
 /// The table's form of a request to open this file.
-pub(super) fn request(caller: &Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Open {
+pub(in crate::create) fn request(caller: &Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Open {
     let Target { handle, made, linked, rights, .. } = target;
     let asked = asked(caller, share, wanted, handle.kind() == Kind::Directory);
     let open = Open {
@@ -48,7 +48,7 @@ pub(super) fn request(caller: &Caller<'_>, share: &Share, wanted: &Wanted, targe
 }
 
 /// Asks in the background for the promises that make the use of this open cheaper.
-pub(super) fn want_promises(service: &Arc<Service>, wanted: &Wanted, Target { handle, made, .. }: &Target) {
+pub(in crate::create) fn want_promises(service: &Arc<Service>, wanted: &Wanted, Target { handle, made, .. }: &Target) {
     let is_folder = handle.kind() == Kind::Directory;
     // The folder's promise brings one for the file, under which its close need not wait.
     let folder = Folder::beside(&handle.key(), handle.parent());
@@ -63,7 +63,7 @@ pub(super) fn want_promises(service: &Arc<Service>, wanted: &Wanted, Target { ha
 }
 
 /// Asks the table, and waits for the clients that are in the way.
-pub(super) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Result<Opened> {
+pub(in crate::create) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Result<Opened> {
     let open = request(caller, share, wanted, target);
     caller.waiter.note_granted(None);
     want_promises(&caller.service, wanted, target);
@@ -92,7 +92,7 @@ async fn ask_with_delegation(
 }
 
 /// Asks the table whether a request was carried out already, before the file is looked at. None if it was not, or is no replay.
-pub(super) async fn ask_replay(caller: &Caller<'_>, share: &Share, wanted: &Wanted) -> Result<Option<Opened>> {
+pub(in crate::create) async fn ask_replay(caller: &Caller<'_>, share: &Share, wanted: &Wanted) -> Result<Option<Opened>> {
     if !wanted.replay || wanted.create_guid().is_none() {
         return Ok(None);
     }

@@ -7,8 +7,8 @@ use lease::{Operation, OplockLevel};
 use storage::{Attributes, Extra, FirstLook, Handle, Kind, Stat};
 use tenure_sdk::Opened;
 
-use super::Wanted;
 use crate::caller::Caller;
+use crate::create::Wanted;
 use crate::error::Result;
 use crate::extended;
 use crate::open::Open;
@@ -18,7 +18,7 @@ use crate::terms::AccessMask;
 /// Brings the file into the state that is asked for. None if it is gone.
 ///
 /// `made` is true for a new file. `look` has the metadata that the lookup has read, if any.
-pub(super) async fn prepare(
+pub(in crate::create) async fn prepare(
     caller: &mut Caller<'_>,
     wanted: &Arc<Wanted>,
     open: &Open,

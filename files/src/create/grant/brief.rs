@@ -7,16 +7,22 @@ use std::sync::Arc;
 
 use storage::Kind;
 
-use super::target::Target;
-use super::{Created, Wanted, look};
+use super::look;
 use crate::caller::{Caller, Purpose};
+use crate::create::resolve::Target;
+use crate::create::{Created, Wanted};
 use crate::error::Result;
 use crate::names::{By, Entry, is_for_open};
 use crate::share::Share;
 use crate::terms::{AccessMask, CreateOptions, ShareAccess};
 
 /// Opens the file without the table, and deletes it if that is the open's purpose. None if the table has to be asked.
-pub(super) async fn open(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &Wanted, target: &Target) -> Result<Option<Created>> {
+pub(in crate::create) async fn open(
+    caller: &mut Caller<'_>,
+    share: &Arc<Share>,
+    wanted: &Wanted,
+    target: &Target,
+) -> Result<Option<Created>> {
     let (Some(purpose), Some(stat)) = (caller.waiter.purpose(), target.stat) else { return Ok(None) };
     let deletes = wanted.options.contains(CreateOptions::DELETE_ON_CLOSE);
     let is_brief = deletes == (purpose == Purpose::Close)

@@ -1,0 +1,102 @@
+//! Step 5 of a CREATE: does to the file what the granted open asks for, and builds the answer.
+
+mod prepare;
+
+use std::sync::Arc;
+
+use storage::{Handle, Kind};
+use tenure_sdk::Opened;
+
+pub(super) use self::prepare::prepare;
+use super::grant::{Granted, early};
+use super::resolve::Target;
+use super::{Created, Wanted};
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::notify::Event;
+use crate::open::Open;
+use crate::share::{Cost, Share};
+use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions, ShareAccess};
+
+/// None if the file is gone or has lost its name. The request then starts again from step 2.
+pub(super) async fn finish(
+    caller: &mut Caller<'_>,
+    share: &Arc<Share>,
+    wanted: &Arc<Wanted>,
+    target: Target,
+    granted: Granted,
+) -> Result<Option<Created>> {
+    let Granted { opened, asked_at, is_early, seal, doubted_path } = granted;
+    let (made, rights) = (target.made, target.rights);
+    let mut open = Open::new(opened.open, share, Arc::clone(&target.handle), rights.granted, wanted.options)
+        .with_reader(target.reader.clone());
+    (open.lease, open.linked, open.create_guid) = (opened.lease.map(|lease| lease.key), target.linked, wanted.create_guid());
+    (open.is_posix, open.seal) = (wanted.is_of_nfs(), seal);
+    open.has_marked_file = made && wanted.gets_mark() && caller.waiter.linux_client().is_some() && open.kind() == Kind::File;
+    let lets_enter = wanted.share_access.contains(ShareAccess::WRITE) && !rights.granted.contains(AccessMask::DELETE);
+    open.guards_folder = open.kind() == Kind::Directory && !lets_enter;
+    if opened.durable.is_some() {
+        open.keep();
+    }
+    let prepared = async {
+        if let Some(path) = doubted_path
+            && !open.run(caller, Cost::Short, move |handle| handle.is_at(&path)).await?
+        {
+            return Ok(None);
+        }
+        prepare(caller, wanted, &open, (made, target.first_look.clone()), (&opened, asked_at)).await
+    };
+    let stat = match prepared.await {
+        Ok(Some(stat)) => stat,
+        Ok(None) => return Box::pin(withdraw(caller, open)).await.map(|()| None),
+        Err(error) => {
+            Box::pin(withdraw(caller, open)).await.ok();
+            target.give_up(caller, share, wanted, error).await;
+            return Err(error);
+        }
+    };
+    if open.is_kept() {
+        open.track_writes(caller, false);
+    }
+    let open = Arc::new(open);
+    if made {
+        share.changes.tell(&[Event::added(&open.handle)]);
+    } else if wanted.overwrites() {
+        share.changes.tell(&[Event::overwritten(&open.handle)]);
+    }
+    let action = match (made, wanted.disposition) {
+        (true, _) => CreateAction::Created,
+        (false, CreateDisposition::Supersede) => CreateAction::Superseded,
+        (false, CreateDisposition::Overwrite | CreateDisposition::OverwriteIf) => CreateAction::Overwritten,
+        (false, CreateDisposition::Open | CreateDisposition::OpenIf | CreateDisposition::Create) => CreateAction::Opened,
+    };
+    let Opened { lease, oplock, durable, .. } = opened;
+    let created = Created { open, action, lease, oplock, durable, stat, maximal: rights.maximal };
+    if is_early {
+        early::record_if_needed(caller, share, &created).await?;
+    }
+    Ok(Some(created))
+}
+
+/// Closes an open that its client will not get. That must not delete the file, which may have another name by now.
+pub(super) async fn withdraw(caller: &mut Caller<'_>, mut open: Open) -> Result<()> {
+    if open.options.contains(CreateOptions::DELETE_ON_CLOSE)
+        && (open.linked || caller.service.keep_at_close(caller.session, open.id).await?)
+    {
+        open.options.remove(CreateOptions::DELETE_ON_CLOSE);
+    }
+    Arc::new(open).release(caller).await
+}
+
+impl Share {
+    /// NFS clients, and those of a continuously available share, expect a new file on the disk before the answer.
+    pub(super) async fn make_durable(&self, caller: &mut Caller<'_>, wanted: &Wanted, created: Created) -> Result<Created> {
+        if created.action == CreateAction::Created
+            && (wanted.is_of_nfs() || self.config().continuously_available)
+            && let Err(error) = created.open.run(caller, Cost::Long, Handle::flush_new).await
+        {
+            return created.open.release(caller).await.and(Err(error.into()));
+        }
+        Ok(created)
+    }
+}
