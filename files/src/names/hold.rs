@@ -32,7 +32,7 @@ pub(super) struct EarlyChange {
     open: OpenId,
     until: Option<Instant>,
     /// The change with its request's key, if that has one.
-    intent: Option<Intent>,
+    intent: Option<Box<Intent>>,
     done: bool,
 }
 
@@ -41,7 +41,7 @@ impl Drop for EarlyChange {
         self.service.early_name_changes.fetch_add(1, Ordering::SeqCst);
         self.service.table.with_custodian(|custodian, _| {
             if let Some(intent) = self.intent.take().filter(|_| self.done) {
-                custodian.note_unconfirmed(intent);
+                custodian.note_unconfirmed(*intent);
             }
             custodian.end_change(self.open, self.done);
         });
@@ -96,7 +96,7 @@ impl Share {
             && let until = service.early_answer_limit(open)
             && service.table.with_custodian(|custodian, now| custodian.begin_change(&intent, now)) == Some(true)
         {
-            let intent = caller.waiter.request_key().map(|key| intent.with_key(Some(key)));
+            let intent = caller.waiter.request_key().map(|key| Box::new(intent.with_key(Some(key))));
             caller.waiter.note_key_sent();
             Hold::Early(EarlyChange { service, open, until, intent, done: false })
         } else if service.has_intents() {

@@ -66,6 +66,9 @@ pub(crate) enum Role {
     Keyed,
     /// The intent's request came in this slot.
     InSlot,
+    /// The intent has a key and holds its files, on the volume with this key. No folder above those
+    /// files is renamed.
+    FixingPaths,
 }
 
 /// The state of a lost server that was making files.
@@ -166,6 +169,7 @@ impl Granted {
             roles.extend(files.flat_map(|file| [Role::Held, Role::Unpromised].map(|role| (file.behind(), role))));
             let names = self.intent.folders().chain([file.file]).map(|id| Subject::names(Folder::beside(file, id)));
             roles.extend(names.map(|subject| (subject.file_key().behind(), Role::Unpromised)));
+            roles.extend(self.intent.key.map(|_| (hash_of_volume(file), Role::FixingPaths)));
             let moves_paths = self.intent.is_folder && matches!(change, NameChange::Rename(_));
             roles.extend(moves_paths.then(|| (hash_of_volume(file), Role::MovingPaths)));
         }
@@ -340,7 +344,20 @@ impl State {
     pub(crate) fn intent_before(&self, intent: &Intent) -> Option<u64> {
         let replaced = intent.new_name().and_then(|name| name.replaces);
         let mut ids = [intent.file.file, intent.folder].into_iter().chain(replaced).chain(intent.folders());
-        ids.find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::Held).next()).map(|(number, _)| number)
+        let holder = ids.find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::Held).next());
+        holder.or_else(|| self.keyed_intent_below(intent)).map(|(number, _)| number)
+    }
+
+    /// An undecided change below the folder that this intent renames. If its server is lost, another
+    /// one looks for the outcome at the change's paths, so those have to stay valid.
+    fn keyed_intent_below(&self, intent: &Intent) -> Option<(u64, &Granted)> {
+        if !intent.is_folder || !matches!(intent.change, NameChange::Rename(_)) {
+            return None;
+        }
+        self.intents_with(hash_of_volume(&intent.file), Role::FixingPaths).find(|(_, granted)| {
+            let new_path = granted.intent.new_name().map(|name| &name.path);
+            new_path.into_iter().chain([&granted.intent.path]).any(|path| lies_below(path, &intent.path))
+        })
     }
 
     /// True while the intent that a request is parked for holds its files.

@@ -89,6 +89,22 @@ fn a_change_in_doubt_holds_its_file_until_a_node_has_looked() {
 }
 
 #[test]
+fn the_rename_of_a_folder_waits_for_an_undecided_change_below_it() {
+    let of_folder = |number: u128, path: &str| {
+        let name = crate::NewName::new(format!("{path}2").into(), FileId::from_u128(200), None);
+        Intent::new(file(number), path.into(), FileId::from_u128(200), NameChange::Rename(name)).of_folder(true)
+    };
+    let mut world = World::under(REQUEST_KEYS_SINCE);
+    let change = world.standing(1, rename(1, None).with_key(Some(OF_NFS)));
+    assert!(!is_parked(&world.intend(2, of_folder(101, "e")).1));
+    assert!(is_parked(&world.intend(2, of_folder(100, "d")).1));
+    assert!(!answers(&world.settle(1, change, Settlement::Unknown)).contains(&Ok(Outcome::Clear)));
+    world.check_snapshot();
+    let (number, _) = world.state.doubts().next().unwrap();
+    assert!(answers(&world.act(2, IntentCommand::Resolve { number, done: true }).1).contains(&Ok(Outcome::Clear)));
+}
+
+#[test]
 fn a_deletion_by_a_mark_is_done_only_if_its_open_was_granted() {
     for is_granted in [false, true] {
         let mut world = World::under(REQUEST_KEYS_SINCE);

@@ -129,8 +129,8 @@ impl Volume {
             return Err(Error::Exists);
         }
         let permissions = permissions(&above)?;
-        let mode = permissions.mode & 0o777;
-        let first_mode = if kind == Kind::File && self.knows_unfinished_files() { unfinished_mode(mode) } else { mode };
+        let asked_mode = permissions.mode & 0o777;
+        let first_mode = if kind == Kind::File && self.knows_unfinished_files() { unfinished_mode(asked_mode) } else { asked_mode };
         let attempt = || lock.confirm().and_then(|()| make_entry(&parent, name, kind, Mode::from_raw_mode(first_mode)));
         let opened = match attempt() {
             // The mount may still have an entry that another node has removed.

@@ -24,8 +24,8 @@ fn folder_of(change: &Intent) -> Folder {
 
 impl Unconfirmed {
     pub(super) fn make_due(&mut self, folder: Folder) {
-        let of_folder = self.by_slot.extract_if(.., |_, change| folder_of(change) == folder);
-        self.due.extend(of_folder.map(|(_, change)| change));
+        self.due.extend(self.by_slot.values().filter(|change| folder_of(change) == folder).cloned());
+        self.by_slot.retain(|_, change| folder_of(change) != folder);
     }
 }
 
