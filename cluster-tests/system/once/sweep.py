@@ -41,6 +41,7 @@ from once.clients import (
 )
 from once.tracer import Fault, Kind, Trace, Tracer, peer_of
 
+ALONE = "it restarts a node every second, which starves the tests that count log entries"
 RIVAL, NEXT, VICTIM = 1, 2, 3
 SHARES = {
     "plain": ["permissions=unix"],
