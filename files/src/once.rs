@@ -111,8 +111,8 @@ impl Caller<'_> {
         self.await_table(look).await
     }
 
-    /// Waits while another node still carries out the first try of an NFS creation. The repeat would
-    /// otherwise collide with that node's entry, or remove it as unfinished.
+    /// Waits while another node still carries out the first try of an NFS creation. The repeat
+    /// would otherwise collide with that node's entry, or remove it as unfinished.
     #[doc(hidden)]
     #[boxed]
     pub async fn await_first_try(&mut self, request: NfsRequest) -> Result<()> {
@@ -140,8 +140,8 @@ impl Caller<'_> {
 }
 
 impl Share {
-    /// True if an earlier try has made the change of the caller's request, which then has to succeed
-    /// without an action.
+    /// True if an earlier try has made the change of the caller's request, which then has to
+    /// succeed without an action.
     #[doc(hidden)]
     #[boxed]
     pub async fn was_done_before(&self, caller: &mut Caller<'_>) -> Result<bool> {

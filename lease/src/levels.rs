@@ -134,8 +134,8 @@ pub const MANAGEMENT_SINCE: u32 = 26;
 /// stranded opens.
 #[doc(hidden)]
 pub const STRANDED_OPENS_SINCE: u32 = 27;
-/// From this rule level on the table knows [`RequestKey`](crate::RequestKey), and holds the files of
-/// such a request while its change is in doubt.
+/// From this rule level on the table knows [`RequestKey`](crate::RequestKey), and holds the files
+/// of such a request while its change is in doubt.
 #[doc(hidden)]
 pub const REQUEST_KEYS_SINCE: u32 = 27;
 /// From this rule level on every node knows a new file that has no owner or ACL yet.

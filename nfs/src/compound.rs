@@ -218,8 +218,8 @@ impl Compound {
         Ok(turn)
     }
 
-    /// The status for a request in an unknown session. The request proves that its client has got no
-    /// reply from its former node, so the table has to note that before the client makes a new
+    /// The status for a request in an unknown session. The request proves that its client has got
+    /// no reply from its former node, so the table has to note that before the client makes a new
     /// session.
     async fn refuse_lost_session(&self, request: Sequence) -> Status {
         match self.life.service.claim_request(repeats::slot_of(request)).await {

@@ -127,7 +127,8 @@ impl Sender {
         self.sent().bytes
     }
 
-    /// The time to wait before the next call of [`unacknowledged_since`](Sender::unacknowledged_since).
+    /// The time to wait before the next call of
+    /// [`unacknowledged_since`](Sender::unacknowledged_since).
     pub(crate) async fn pause_between_looks(&self) -> Duration {
         let took = self.queues.told.lock().await.as_ref().map_or(Duration::ZERO, |sample| sample.took);
         (took * PAUSE_PER_LOOK).clamp(DELIVERY_CHECKED_EVERY, LOOK_EVERY)

@@ -1,7 +1,8 @@
 //! Step 3 of a CREATE: computes the user's rights from the ACLs of the file and its folder
 //! (MS-FSA 2.1.5.1.1, 2.1.5.1.2.1).
 //!
-//! Step 2 calls it on its storage thread, because a new file needs the result before it exists.
+//! The module `resolve` calls these functions, because it needs the ACL of a new file before it
+//! makes that file.
 
 use storage::{Attributes, Error, Handle, Kind, NewFile, Stat};
 

@@ -78,7 +78,8 @@ pub(super) async fn finish(
     Ok(Some(created))
 }
 
-/// Closes an open that its client will not get. That must not delete the file, which may have another name by now.
+/// Closes an open that its client will not get. That must not delete the file, which may have
+/// another name by now.
 pub(super) async fn withdraw(caller: &mut Caller<'_>, mut open: Open) -> Result<()> {
     if open.options.contains(CreateOptions::DELETE_ON_CLOSE)
         && (open.linked || caller.service.keep_at_close(caller.session, open.id).await?)
@@ -89,7 +90,8 @@ pub(super) async fn withdraw(caller: &mut Caller<'_>, mut open: Open) -> Result<
 }
 
 impl Share {
-    /// NFS clients, and those of a continuously available share, expect a new file on the disk before the answer.
+    /// NFS clients, and those of a continuously available share, expect a new file on the disk
+    /// before the answer.
     pub(super) async fn make_durable(&self, caller: &mut Caller<'_>, wanted: &Wanted, created: Created) -> Result<Created> {
         if created.action == CreateAction::Created
             && (wanted.is_of_nfs() || self.config().continuously_available)

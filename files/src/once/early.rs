@@ -56,7 +56,7 @@ impl Share {
                     "a client's rename or removal succeeds without an action: the client's lost node may have made that change, and another client has used the name again"
                 );
             }
-            // A fenced mount misses files that are there.
+            // A fenced mount reports existing files as missing, so its answer proves no removal.
             None if !caller.service.may_miss_files_of(self) && self.has_made(caller, change.clone()).await? => {}
             // The request must not look the name up again, because a newer file may get it.
             None => return Err(storage::Error::NotFound.into()),

@@ -194,7 +194,8 @@ impl Service {
         futures::future::join_all(told.into_iter().map(tenure_sdk::PendingRequest::finish)).await;
     }
 
-    /// True if the storage has the change. It removes the files that the lost node has not finished.
+    /// True if the storage has the change. It removes the files that the lost node has not
+    /// finished.
     async fn look_at_storage(self: &Arc<Self>, share: &Arc<Share>, doubt: &Doubt) -> Result<bool> {
         let intent = Arc::clone(&doubt.intent);
         if intent.change == NameChange::Create && self.knows_unfinished_files() {
@@ -221,8 +222,8 @@ fn open_at(volume: &Volume, path: &str, file: &FileKey) -> storage::Result<Optio
     }
 }
 
-/// True if the storage has the change. The table keeps nothing of a removal or a link, unless its client may
-/// repeat it.
+/// True if the storage has the change. The table keeps nothing of a removal or a link, unless its
+/// client may repeat it.
 fn is_done(share: &Share, intent: &Intent) -> storage::Result<bool> {
     let leads_to_it = |path: &str| match SmbPath::parse(path).and_then(|path| share.volume.open_exact(&path)) {
         Ok(found) => Ok(found.id() == intent.file.file),

@@ -41,7 +41,8 @@ impl Service {
         self.hand_over_now(connection).await;
     }
 
-    /// Like [`hand_over`](Service::hand_over), without the wait for the connection's running changes.
+    /// Like [`hand_over`](Service::hand_over), without the wait for the connection's running
+    /// changes.
     #[doc(hidden)]
     #[boxed]
     pub async fn hand_over_now(&self, connection: ConnectionId) {

@@ -40,8 +40,8 @@ impl State {
         if count < INTENTS_PER_SERVER_MAX { Ok(()) } else { Err(Rejection::FileNotAvailable) }
     }
 
-    /// Refuses a server that has too many intents. From rule level 27 its oldest record for a repeat
-    /// goes first, so that the records of vanished clients block no change.
+    /// Refuses a server that has too many intents. From rule level 27 its oldest record for a
+    /// repeat goes first, so that the records of vanished clients block no change.
     pub(super) fn make_room_for_intent(&mut self, server: ServerId) -> Result<(), Rejection> {
         if self.room_for_intent(server).is_err() && self.rule_level() >= REQUEST_KEYS_SINCE {
             let first = RequestId { server, incarnation: Incarnation::new(0), sequence: Sequence::new(0) };

@@ -75,8 +75,8 @@ struct NewNameRecord {
 
 #[derive(Clone, PartialEq, Eq, Message)]
 struct CommandRecord {
-    /// 1 accept, 2 intend, 3 settle, 4 resolve, 5 keep at close, 6 note a deletion, 7 claim, 8 take,
-    /// 9 forget, 10 note as done.
+    /// 1 accept, 2 intend, 3 settle, 4 resolve, 5 keep at close, 6 note a deletion, 7 claim, 8
+    /// take, 9 forget, 10 note as done.
     #[prost(uint32, tag = "1")]
     kind: u32,
     #[prost(message, optional, tag = "2")]

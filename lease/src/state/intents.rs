@@ -37,8 +37,8 @@ pub(crate) enum Phase {
     /// No server knows whether the storage has the change. Only an intent with a key still holds
     /// its files. The table forgets it at this time.
     InDoubt(LogTime),
-    /// The storage has the change, and its client may yet repeat the request. The table forgets it at
-    /// this time.
+    /// The storage has the change, and its client may yet repeat the request. The table forgets it
+    /// at this time.
     Done(LogTime),
     /// The client is about to delete the file by a mark, and may yet repeat the request. The table
     /// forgets it at this time.
@@ -348,8 +348,8 @@ impl State {
         holder.or_else(|| self.keyed_intent_below(intent)).map(|(number, _)| number)
     }
 
-    /// An undecided change below the folder that this intent renames. If its server is lost, another
-    /// one looks for the outcome at the change's paths, so those have to stay valid.
+    /// An undecided change below the folder that this intent renames. If its server is lost,
+    /// another one looks for the outcome at the change's paths, so those have to stay valid.
     fn keyed_intent_below(&self, intent: &Intent) -> Option<(u64, &Granted)> {
         if !intent.is_folder || !matches!(intent.change, NameChange::Rename(_)) {
             return None;

@@ -55,8 +55,8 @@ impl State {
         guard.given_names.len() >= GIVEN_NAMES_MAX || guard.given_names.binary_search(&hash_of_entry(file, path)).is_ok()
     }
 
-    /// True if another server than the folder's custodian has given any name there. That is all that
-    /// the table knows of a special file that an SMB client has made.
+    /// True if another server than the folder's custodian has given any name there. That is all
+    /// that the table knows of a special file that an SMB client has made.
     #[doc(hidden)]
     pub fn has_names_of_other_servers(&self, folder: Folder) -> bool {
         self.custody_record(folder).and_then(Custody::repeat_guard).is_some_and(|guard| !guard.given_names.is_empty())

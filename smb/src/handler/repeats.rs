@@ -47,7 +47,7 @@ pub(super) async fn note_created(context: &mut Context, share: &Share, request: 
 pub(super) async fn has_removed_name(context: &mut Context, message: &[u8], failed: NtStatus) -> Result<bool, NtStatus> {
     let request = CreateRequest::decode(message).map_err(malformed)?;
     let is_missing = [NtStatus::OBJECT_NAME_NOT_FOUND, NtStatus::DELETE_PENDING].contains(&failed);
-    // A fenced mount misses files that are there.
+    // A fenced mount reports existing files as missing, so its answer proves no removal.
     let is_certain = context.share().is_some_and(|share| context.as_outage(&share, failed) == failed);
     match change_of(context, &request).filter(|_| is_missing && is_certain && request.contexts.timewarp.is_none()) {
         Some(RepeatedChange::Rename(..)) if failed == NtStatus::DELETE_PENDING => Ok(false),

@@ -231,7 +231,8 @@ impl Life {
         if self.tell(notice.to.connection, message, acknowledged) {
             return;
         }
-        // An oplock is told of nowhere else: the connection is lost, and its opens go or wait for their client.
+        // No other connection can carry an oplock's break. So this connection counts as lost, and
+        // its opens close or wait for their client.
         if self.service.strands_opens() {
             // A second report of the connection's end could overtake its handover.
             self.connections_of(notice.to.connection).iter().for_each(|connection| connection.end());

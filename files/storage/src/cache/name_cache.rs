@@ -225,7 +225,7 @@ impl<'a> Changing<'a> {
         self.is_noted = true;
     }
 
-    /// See [`Exclusive::is_contended`].
+    /// True if this change goes on although another holder still has the folder's lock.
     pub(crate) fn is_contended(&self) -> bool {
         self.held.is_contended()
     }

@@ -290,8 +290,8 @@ impl Handle {
         self.volume.confirm_rights(&self.file, (None, None), Some(mode))
     }
 
-    /// Returns the mode that has to stand in for ACLs which the mount refuses. A new file can always
-    /// do without them, since its mode is no wider than the share's masks.
+    /// Returns the mode that has to stand in for ACLs which the mount refuses. A new file can
+    /// always do without them, since its mode is no wider than the share's masks.
     fn set_acls(&self, change: &UnixChange, before: &Statx, is_new: bool) -> Result<Option<u32>> {
         let Some((access, default)) = &change.acls else { return Ok(None) };
         let set = xattr::set(&self.file, ACCESS_ACL, &access.encode()).and_then(|()| match default.0[..] {

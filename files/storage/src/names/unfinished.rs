@@ -39,7 +39,8 @@ pub(crate) fn looks_unfinished(facts: &Statx) -> bool {
 }
 
 impl Handle {
-    /// True if the file was empty and had the mode of an unfinished file when this handle opened it.
+    /// True if the file was empty and had the mode of an unfinished file when this handle opened
+    /// it.
     #[doc(hidden)]
     pub fn looked_unfinished(&self) -> bool {
         self.looked_unfinished
@@ -74,7 +75,8 @@ impl Handle {
         Ok(is_contended)
     }
 
-    /// Removes the file, unless it has been finished or written meanwhile. True if it has removed it.
+    /// Removes the file, unless it has been finished or written meanwhile. True if it has removed
+    /// it.
     #[doc(hidden)]
     pub fn remove_unfinished(&self, permit: Permit<'_>) -> Result<bool> {
         let entry = Named::File(self);

@@ -76,7 +76,7 @@ impl InProcessLocks {
 }
 
 impl InProcessGuard {
-    /// False if the thread shares its turn, or goes on without one.
+    /// True if this thread holds the lock, and shares it with no other thread.
     pub(crate) fn is_alone(&self) -> bool {
         self.mine
     }
