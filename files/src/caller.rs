@@ -112,7 +112,7 @@ pub trait Waiter: Debug + Send + Sync {
 
     /// Set for an SMB client that repeats requests after a failover without marking them.
     #[doc(hidden)]
-    fn linux_client(&self) -> Option<crate::LinuxClient> {
+    fn repeating_client(&self) -> Option<crate::RepeatingClient> {
         None
     }
 

@@ -129,8 +129,8 @@ impl Share {
             return Ok(created);
         }
         let maker = maker.unwrap_or_else(|| Maker::new(&caller.service, self, caller.waiter.departure()));
-        if let Some(linux) = caller.waiter.linux_client().filter(|_| wanted.gets_mark()) {
-            maker.mark.get_or_init(|| linux.mark(&caller.token));
+        if let Some(mark) = caller.mark_for(&wanted) {
+            maker.mark.get_or_init(|| mark);
         }
         let mut patience = Patience::default();
         for _ in 0..TRIES_MAX {

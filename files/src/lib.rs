@@ -55,7 +55,7 @@ pub use open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, Write
 pub use rate::Rates;
 pub use recycle::Recycling;
 #[doc(hidden)]
-pub use repeats::{LinuxClient, RepeatedChange};
+pub use repeats::{RepeatedChange, RepeatingClient};
 #[doc(hidden)]
 pub use rules::{ExportOptions, NfsSecurity, UnknownSecurity};
 pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, UnixRules};

@@ -4,6 +4,7 @@
 //! lead to them. If they do not, the caller starts again from the names.
 
 mod hold;
+mod special;
 mod unheld;
 
 use std::sync::Arc;

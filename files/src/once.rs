@@ -61,6 +61,20 @@ impl Service {
         recorded.inspect_err(|error| tracing::warn!(%error, "cannot record the last renames and removals before the stop")).is_ok()
     }
 
+    /// Records a removal together with the next request, which marks or closes its file.
+    pub(crate) fn note_deletion(&self, removal: Intent) -> std::result::Result<(), CallError> {
+        let path = Arc::clone(&removal.path);
+        let pending = self.table.defer_repeat_command(RepeatCommand::NoteDeletion(removal.into()))?;
+        tokio::spawn(async move {
+            match pending.finish().await {
+                // Without its session, the next request deletes nothing either.
+                Ok(_) | Err(CallError::Rejected(Rejection::NoSuchSession)) => {}
+                Err(error) => tracing::warn!(%path, %error, "cannot record a removal; its client could repeat it after a failover"),
+            }
+        });
+        Ok(())
+    }
+
     async fn ask_about_repeat(&self, command: RepeatCommand) -> std::result::Result<(), CallError> {
         self.table.begin_intent_command(&IntentCommand::Repeat(command))?.finish().await.map(drop)
     }
@@ -91,8 +105,7 @@ impl Caller<'_> {
     pub(crate) fn note_deletion(&mut self, share: &Share, handle: &Arc<Handle>) -> Result<()> {
         let Some(intent) = self.keyed_removal(share, handle) else { return Ok(()) };
         self.waiter.note_key_sent();
-        drop(self.service.table.defer_repeat_command(RepeatCommand::NoteDeletion(intent.into()))?);
-        Ok(())
+        Ok(self.service.note_deletion(intent)?)
     }
 
     /// The removal of a file, with the request's key. None if the request has no key.
@@ -122,13 +135,13 @@ impl Caller<'_> {
     /// Reads the table until `look` finds something, or the client cancels its request.
     async fn await_table<T: Send + 'static>(
         &mut self,
-        look: impl Fn(&State) -> Option<T> + Copy + Send + Sync + 'static,
+        look: impl Fn(&State) -> Option<T> + Clone + Send + Sync + 'static,
     ) -> Result<T> {
         let service = Arc::clone(&self.service);
         let session = self.session;
         let decided = async {
             loop {
-                match service.read_since_start(session, look).await? {
+                match service.read_since_start(session, look.clone()).await? {
                     Some(found) => return Ok(found),
                     None => tokio::time::sleep(LOOK_EVERY).await,
                 }

@@ -281,6 +281,11 @@ impl Open {
         self.used.store(true, Ordering::Relaxed);
     }
 
+    /// Takes back the use that the truncation of its CREATE has noted.
+    pub(crate) fn forget_use(&self) {
+        self.used.store(false, Ordering::Relaxed);
+    }
+
     /// True if its client has used it. See [`Service::report_use`](crate::Service::report_use).
     pub fn is_used(&self) -> bool {
         self.used.load(Ordering::Relaxed)

@@ -1,4 +1,5 @@
-//! Recognises a change of names that Linux' SMB client repeats after a failover (docs/repeats.md).
+//! Recognises a change of names that an SMB client repeats, while the cluster is below rule level 27
+//! and so has no keys for requests (docs/older-clusters.md).
 //!
 //! The log never has a change that a node has answered early. So each node remembers the changes of
 //! its own clients, and a change that no living node knows is taken for one of the lost node.
@@ -9,7 +10,7 @@ use std::time::Duration;
 use lease::{ClientGuid, SessionId};
 use storage::{Case, SmbPath, fold};
 use tenure_boxed::boxed;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::caller::Caller;
 use crate::error::Result;
@@ -18,22 +19,17 @@ use crate::share::{Cost, Share};
 /// An older change came before the failover, and so explains nothing.
 const RECENT: Duration = Duration::from_secs(60);
 
-/// An SMB client that behaves like Linux. After a failover it repeats its unanswered requests
-/// without the replay flag, and drops handles without closing them.
+/// An SMB client that repeats its unanswered requests after a failover without the replay flag, as
+/// Linux and macOS do.
 #[derive(Debug, Clone, Copy)]
-pub struct LinuxClient {
+pub struct RepeatingClient {
     /// Its ClientGuid.
     pub guid: ClientGuid,
     /// The session that its present one replaces.
     pub previous: Option<SessionId>,
 }
 
-impl LinuxClient {
-    /// The value that the new files of this client and user get as their `Extra::Maker`.
-    pub(crate) fn mark(self, token: &identity::Token) -> [u8; 16] {
-        xxh3_128(&[&self.guid.to_bytes(), token.user().as_bytes()].concat()).to_le_bytes()
-    }
-
+impl RepeatingClient {
     fn hash(self) -> u64 {
         xxh3_64(&self.guid.to_bytes())
     }
@@ -79,19 +75,19 @@ fn key_of(share: &Share, event: NameEvent, path: &str) -> u64 {
 impl Caller<'_> {
     /// Remembers that this request has changed a path of the volume.
     pub(crate) fn note_name(&self, share: &Share, event: NameEvent, path: &str) {
-        let client = self.waiter.linux_client().map_or(0, LinuxClient::hash);
+        let client = self.waiter.repeating_client().map_or(0, RepeatingClient::hash);
         self.service.shares.recent_names.note(key_of(share, event, path), client, self.session);
     }
 
     /// Remembers that this node serves the session, and so knows all of its changes.
     pub(crate) fn note_session(&self) {
-        if let Some(linux) = self.waiter.linux_client() {
-            self.service.shares.recent_names.note(self.session.get(), linux.hash(), self.session);
+        if let Some(client) = self.waiter.repeating_client() {
+            self.service.shares.recent_names.note(self.session.get(), client.hash(), self.session);
         }
     }
 
     pub(crate) async fn last_changer(&self, share: &Share, event: NameEvent, path: &SmbPath) -> Changer {
-        let Some(linux @ LinuxClient { previous: Some(previous), .. }) = self.waiter.linux_client() else {
+        let Some(client @ RepeatingClient { previous: Some(previous), .. }) = self.waiter.repeating_client() else {
             return Changer::Another;
         };
         let key = key_of(share, event, &path.to_string());
@@ -100,7 +96,7 @@ impl Caller<'_> {
         let recent = known.iter().filter(|change| change.key == key && Duration::from_millis(change.age_millis) < RECENT);
         match recent.min_by_key(|change| change.age_millis) {
             Some(last) if last.session == self.session.get() => Changer::ThisSession,
-            Some(last) if last.client == linux.hash() => Changer::Itself,
+            Some(last) if last.client == client.hash() => Changer::Itself,
             None if !last_node_lives => Changer::Unknown,
             Some(_) | None => Changer::Another,
         }
@@ -122,12 +118,10 @@ impl Share {
             _ if matches!(changer, Changer::ThisSession | Changer::Another) || !self.reaches(&path) => false,
             RepeatedChange::Removal(_) => true,
             RepeatedChange::Rename(_, new) => {
-                let key = key_of(self, NameEvent::Removed, &self.spelled(caller, new.clone()).await?.to_string());
-                match self.entry_at(caller, new).await? {
+                match self.entry_at(caller, new.clone()).await? {
                     // A rename sets the change time, so an older file is the one to be replaced.
                     Some((_, stat)) => stat.changed.elapsed().unwrap_or_default() < RECENT,
-                    // Another client may have moved the file on, as a mail reader does.
-                    None => !caller.service.shares.name_changes_in_cluster(&[key]).await.is_empty(),
+                    None => self.has_lost_name(caller, new).await?,
                 }
             }
             RepeatedChange::Link(old, new) => {
@@ -141,14 +135,25 @@ impl Share {
         Ok(is_made)
     }
 
+    /// True if a living node has seen an entry lose this path. Another client may have moved a
+    /// renamed file on, as a mail reader does.
+    pub(crate) async fn has_lost_name(self: &Arc<Self>, caller: &mut Caller<'_>, path: SmbPath) -> Result<bool> {
+        let key = key_of(self, NameEvent::Removed, &self.spelled(caller, path).await?.to_string());
+        Ok(!caller.service.shares.name_changes_in_cluster(&[key]).await.is_empty())
+    }
+
     /// The id and the attributes of the entry that has a client's path.
-    async fn entry_at(self: &Arc<Self>, caller: &mut Caller<'_>, path: SmbPath) -> Result<Option<(lease::FileId, storage::Stat)>> {
+    pub(crate) async fn entry_at(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        path: SmbPath,
+    ) -> Result<Option<(lease::FileId, storage::Stat)>> {
         let (share, token, path) = (Arc::clone(self), Arc::clone(&caller.token), self.spelled(caller, path).await?);
         let find = move || {
             share.check_passing(&token, &path)?;
-            match share.volume.first_special(&path, Case::Ignored)? {
-                Some((special, 0)) => Ok(Some((special.id, special.stat))),
-                Some(_) | None => Ok(share.volume.lookup(&path)?.found.map(|found| (found.id, found.stat))),
+            match share.special_at(&path, Case::Ignored)? {
+                Some(special) => Ok(Some((special.id, special.stat))),
+                None => Ok(share.volume.lookup(&path)?.found.map(|found| (found.id, found.stat))),
             }
         };
         Ok(caller.run(self, Cost::Long, find).await?)

@@ -1,11 +1,11 @@
-//! Keeps requests from a new file until it has its owner and ACL, and removes one whose node was
-//! lost before that (docs/repeats.md).
+//! Keeps requests from a new file or folder until it has its owner and ACL, and removes one whose
+//! node was lost before that (docs/repeats.md).
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{FileKey, Folder, ForeignAccess, LogTime, LostMaker, Rejection, ServerId, State};
-use storage::{Case, CreationState, Handle, Kind, SmbPath};
+use storage::{CreationState, Handle};
 
 use crate::caller::Caller;
 use crate::error::{Error, Result};
@@ -47,32 +47,6 @@ impl Share {
         let cancel = caller.waiter.cancellation();
         let decided = cancel.run_until_cancelled(service.decide_unfinished(self, handle));
         caller.wait_for_storage(decided).await.ok_or(Error::Rejected(Rejection::Cancelled))?
-    }
-
-    /// Waits while a living node may be making the entry at this path. An unfinished folder has no
-    /// mark, so this waits for the lock of its parent.
-    pub(crate) async fn await_living_maker(self: &Arc<Self>, caller: &mut Caller<'_>, path: &SmbPath, case: Case) -> Result<()> {
-        loop {
-            let volume = self.volume.clone();
-            let path = path.clone();
-            let locked_folder = move || {
-                let entry = volume.open_for_request(&path, case)?;
-                Ok(entry.folder_stays_locked()?.then(|| Folder::beside(&entry.key(), entry.parent())))
-            };
-            let folder = match caller.run(self, Cost::Long, locked_folder).await {
-                Ok(None) | Err(storage::Error::NotFound | storage::Error::PathNotFound) => return Ok(()),
-                Ok(Some(folder)) => folder,
-                Err(error) => return Err(error.into()),
-            };
-            caller.check_client_stays()?;
-            if caller.waiter.cancellation().is_cancelled() {
-                return Err(Error::Rejected(Rejection::Cancelled));
-            }
-            // A program on the host can have the folder's lock too.
-            if !caller.service.read_table(move |state| state.is_created_in(folder)).await? {
-                return Ok(());
-            }
-        }
     }
 }
 
@@ -135,6 +109,7 @@ impl Service {
     async fn remove_unfinished(self: &Arc<Self>, share: &Arc<Share>, handle: Arc<Handle>) -> Result<()> {
         let folder = Folder::beside(&handle.key(), handle.parent());
         let path = handle.path();
+        let kind = handle.kind();
         let service = Arc::clone(self);
         let remove = move || {
             let _call = service.shares.fencing.calls.begin_name_change(handle.volume(), || handle.table_path());
@@ -143,9 +118,9 @@ impl Service {
         if !share.run(Cost::Long, remove).await? {
             return Ok(());
         }
-        tracing::info!(share = share.config().name, %path, "removed an empty file that a lost node has not finished");
+        tracing::info!(share = share.config().name, %path, "removed an empty file or folder that a lost node has not finished");
         // A listing may have shown the file.
-        share.changes.tell(&[Event::unlinked(path, Kind::File)]);
+        share.changes.tell(&[Event::unlinked(path, kind)]);
         Ok(self.table.foreign_access(&ForeignAccess::changing_folder(folder)).await?)
     }
 }

@@ -38,6 +38,7 @@ mod open;
 mod operate;
 mod oplock;
 mod order;
+mod overwrite;
 mod parent;
 mod park;
 mod policy;

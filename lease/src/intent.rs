@@ -5,12 +5,14 @@
 
 mod key;
 mod record;
+mod special;
 
 use std::fmt;
 use std::sync::Arc;
 
 pub use key::{EarlierTry, RepeatCommand, RequestKey};
 pub(crate) use record::IntentRecord;
+pub use special::PlannedSpecial;
 
 use crate::command::{Command, Entry, ForeignAccess, Operation, Request};
 use crate::custody::{EarlyCommand, Folder};
@@ -105,6 +107,9 @@ pub struct Intent {
     /// The key under which the table keeps the outcome for a repeat, from rule level 27.
     #[doc(hidden)]
     pub key: Option<RequestKey>,
+    /// Set if the intent [makes a special file](Intent::make_special), from rule level 27.
+    #[doc(hidden)]
+    pub special: Option<PlannedSpecial>,
 }
 
 /// The kinds of changes of names.
@@ -215,7 +220,7 @@ impl NewName {
 impl Intent {
     /// A change of a file by a client without an open.
     pub fn new(file: FileKey, path: Arc<str>, folder: FileId, change: NameChange) -> Intent {
-        Intent { file, is_folder: false, path, folder, through: None, change, asked_by: None, key: None }
+        Intent { file, is_folder: false, path, folder, through: None, change, asked_by: None, key: None, special: None }
     }
 
     /// The intent to make files in a folder.
@@ -254,8 +259,15 @@ impl Intent {
         self.asked_by.is_some() || self.key.is_some()
     }
 
+    /// True if the intent still holds its files while it is in doubt. A look at the storage then
+    /// proves the outcome, because no other request can have changed those names.
+    #[doc(hidden)]
+    pub fn holds_until_decided(&self) -> bool {
+        self.key.is_some() || self.special.is_some()
+    }
+
     pub(crate) fn rule_level(&self) -> u32 {
-        if self.key.is_some() {
+        if self.holds_until_decided() {
             REQUEST_KEYS_SINCE
         } else if self.asked_by.is_some() || self.change == NameChange::Make {
             DELEGATIONS_SINCE

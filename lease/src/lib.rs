@@ -52,7 +52,7 @@ pub use id::{
 };
 pub use intent::{Action, ActionEntry, Intent, IntentCommand, NameChange, NewName, Settlement};
 #[doc(hidden)]
-pub use intent::{EarlierTry, RepeatCommand, RequestKey};
+pub use intent::{EarlierTry, PlannedSpecial, RepeatCommand, RequestKey};
 #[doc(hidden)]
 pub use levels::{
     BUNDLES_SINCE, DISABLED_USERS_SINCE, EXPORT_RULES_SINCE, FIRM_CUSTODY_SINCE, MANAGEMENT_SINCE, MEMBERSHIP_SINCE, MODES_SINCE,
@@ -78,7 +78,7 @@ pub use state::left_writes::LeftWrites;
 pub use state::{LOCK_BYTES, OPEN_BYTES, OldHandle};
 pub use time::LogTime;
 #[doc(hidden)]
-pub use vocabulary::{OPTION_MAY_BE_ABANDONED, OPTION_POSIX};
+pub use vocabulary::{OPTION_MAY_BE_ABANDONED, OPTION_MAY_BE_REPEATED, OPTION_POSIX};
 
 mod anew;
 mod apply;

@@ -25,6 +25,7 @@ mod macs;
 mod older_rules;
 mod opened_as;
 mod opens;
+mod overwrites;
 mod remembered;
 mod repeat_guard;
 mod repeats;

@@ -12,6 +12,7 @@
 //! | a lasting open | a request for a read delegation, with bit 31 of CreateOptions |
 //! | a long timeout; a POSIX rename | bits 30 and 29 of CreateOptions |
 //! | an SMB open that follows POSIX; one that its client may abandon | bits 28 and 27 of CreateOptions |
+//! | an open that its client repeats by its path after a failover | bit 26 of CreateOptions |
 //! | a bucket of the catalog | the group of a share with an id from 2^63 |
 
 use std::ops::Deref;
@@ -43,6 +44,9 @@ pub const OPTION_POSIX: u32 = 1 << 28;
 /// Marks an open of a client that may drop even a persistent handle without a CLOSE, as Linux does.
 #[doc(hidden)]
 pub const OPTION_MAY_BE_ABANDONED: u32 = 1 << 27;
+/// Marks an open without a CreateGuid that its client sends again after a failover, as a Mac does.
+#[doc(hidden)]
+pub const OPTION_MAY_BE_REPEATED: u32 = 1 << 26;
 const FIRST_BUCKET: u64 = 1 << 63;
 
 /// A server's request under its real name.

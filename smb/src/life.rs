@@ -119,8 +119,11 @@ impl Life {
     /// on them: with one of those all of them end, wherever else they are bound to.
     pub(crate) async fn lose_connection(self: &Arc<Self>, id: ConnectionId) {
         let connection = self.connections.lock().remove(&id);
-        let is_handed_over = connection.as_ref().is_some_and(|connection| connection.is_handed_over());
         let (homes, lost) = self.sessions().lose_connection(id);
+        // A handover keeps the open of an overwrite from other clients' breaks, so that its replay
+        // finds the emptied file.
+        let awaits_replay = self.service.has_request_keys() && lost.iter().any(|session| session.may_replay_overwrite());
+        let is_handed_over = awaits_replay || connection.as_ref().is_some_and(|connection| connection.is_handed_over());
         let handovers: Vec<_> = lost.iter().map(|session| (session.id, session.home)).collect();
         if is_handed_over {
             self.handovers.lock().extend(handovers.iter().copied());

@@ -32,6 +32,8 @@ pub(crate) struct Open {
     mode: AtomicU32,
     /// Which channel it is used through.
     channel: Arc<ChannelSequence>,
+    /// Its CREATE has emptied a file, and has a CreateGuid by which its client could replay it.
+    pub(crate) is_replayable_overwrite: bool,
 }
 
 /// A break of an oplock that was sent to the client.
@@ -47,13 +49,13 @@ impl Open {
     pub(crate) fn new(file: Arc<files::Open>, tree: u32, sequence: u16) -> Open {
         let (mode, channel) = (AtomicU32::new(file.options.bits() & MODE), Arc::<ChannelSequence>::default());
         channel.begin(sequence);
-        Open { id: file.id, file, tree, last_break: Mutex::default(), mode, channel }
+        Open { id: file.id, file, tree, last_break: Mutex::default(), mode, channel, is_replayable_overwrite: false }
     }
 
     /// The same handle of the client, for another open of the service.
     pub(crate) fn moved_to(&self, file: Arc<files::Open>) -> Open {
         let (mode, channel) = (self.mode().bits().into(), Arc::clone(&self.channel));
-        Open { id: self.id, file, tree: self.tree, last_break: Mutex::default(), mode, channel }
+        Open { id: self.id, file, tree: self.tree, last_break: Mutex::default(), mode, channel, is_replayable_overwrite: false }
     }
 
     /// The service's open. Without other references to it, its close also waits for the host's descriptor.

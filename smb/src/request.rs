@@ -214,12 +214,18 @@ impl Context {
 
     /// True for Linux, in a session that replaces a lost one.
     pub(crate) fn is_of_returned_linux(&self) -> bool {
-        self.linux_client().is_some_and(|linux| linux.previous.is_some())
+        self.connection.has_negotiated_posix() && self.is_of_returned_client()
     }
 
-    /// True if Linux may have sent this request in its lost session too.
+    /// True if Linux or a Mac may have sent this request in its lost session too.
     pub(crate) fn may_be_repeat(&self) -> bool {
-        self.is_of_returned_linux() && self.tree.as_ref().is_some_and(|tree| tree.repeats.contains(self.begun))
+        let has_returned = self.repeating_client().is_some_and(|client| client.previous.is_some());
+        has_returned && self.tree.as_ref().is_some_and(|tree| tree.repeats.contains(self.begun))
+    }
+
+    /// Like [`may_be_repeat`](Context::may_be_repeat), while the cluster has no keys for requests.
+    pub(crate) fn may_be_repeat_without_key(&self) -> bool {
+        self.may_be_repeat() && !self.has_request_keys()
     }
 
     /// Lets the related requests succeed without an open, because an earlier try has done their

@@ -350,8 +350,16 @@ impl Session {
         caller: &mut files::Caller<'_>,
     ) -> Result<(), NtStatus> {
         let new = Arc::new(open.moved_to(Arc::clone(&file)));
-        // A client that has closed its handle meanwhile has released the old open already.
-        let unused = if self.swap_open(open, new) { Arc::clone(&open.file) } else { file };
+        let keeps_old_open = file.keep_placeholder(&open.file);
+        let unused = match self.swap_open(open, new) {
+            true if keeps_old_open => return Ok(()),
+            true => Arc::clone(&open.file),
+            false => {
+                // The client has closed its handle meanwhile, and so has released the old open.
+                file.take_placeholder();
+                file
+            }
+        };
         unused.release(caller).await.map_err(crate::ntstatus::status)
     }
 
@@ -389,6 +397,12 @@ impl Session {
     pub(crate) fn used_as(&self, guid: CreateGuid) -> Option<OpenId> {
         let opens = self.opens.lock();
         opens.values().find(|open| open.create_guid == Some(guid) && open.is_used()).map(|open| open.id)
+    }
+
+    /// True if the client may lack the reply to an overwrite, and so may replay it.
+    pub(crate) fn may_replay_overwrite(&self) -> bool {
+        let is_unconfirmed = |open: &Arc<Open>| open.is_replayable_overwrite && !open.is_used();
+        self.running_creates.has_overwrites() || self.opens.lock().values().any(is_unconfirmed)
     }
 
     pub(crate) fn remove_open(&self, id: OpenId) -> Option<Arc<Open>> {

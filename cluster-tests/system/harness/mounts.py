@@ -123,9 +123,14 @@ def ceph(machines: Machines = HERE) -> list[Path]:
     until("the metadata server is active", lambda: "up:active" in run("ceph", "mds", "stat"))
     points = [folder("mount") for _ in range(3)]
     for point, machine in zip(points, machines, strict=True):
-        start(own / "log", *machine, "ceph-fuse", "-f", point)
-        until("CephFS is mounted and has room", functools.partial(is_mounted_with_room, point))
+        mount_ceph(point, machine)
     return points
+
+
+def mount_ceph(point: Path, machine: tuple[str, ...] = ()) -> None:
+    """Mounts the file system of `ceph`."""
+    start(Path(os.environ["CEPH_CONF"]).with_name("log"), *machine, "ceph-fuse", "-f", point)
+    until("CephFS is mounted and has room", functools.partial(is_mounted_with_room, point))
 
 
 @contextlib.contextmanager

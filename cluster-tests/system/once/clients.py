@@ -15,7 +15,7 @@ from typing import TypeVar
 from harness import raw_nfs, raw_smb
 from harness.client import ALL
 from harness.cluster import UIDS
-from harness.host import PATIENCE
+from harness.host import PATIENCE, equal
 from harness.raw import Refused, outcome
 from harness.raw_nfs import HardMount, Nfs, opaque, operation, to, with_mode, words
 from harness.raw_posix import LinuxSmb
@@ -39,11 +39,18 @@ from harness.raw_smb import (
     new_name,
     setting,
 )
+from macs.requests import QUERY
 
 Result = TypeVar("Result")
 PERSISTENT, PROTECTED_DACL, READ_CONTROL = 2, 0x9004, 0x20000
 UNCHECKED, EXCLUSIVE, DIRECTORY, SYMLINK = 0, 3, 2, 5
 CLOSING = (raw_smb.CLOSE, struct.pack("<HH4x", 24, 0) + SAME_FILE)
+
+
+def turning_into_link(file: bytes) -> tuple[int, bytes]:
+    """The request that makes an empty file a symbolic link to `old`."""
+    link = raw_smb.symlink("old")
+    return raw_smb.IOCTL, struct.pack("<H2xI16sII12xII4x", 57, raw_smb.SET_REPARSE_POINT, file, 120, len(link), 0, 1) + link
 
 
 def nfs_port(node: int) -> int:
@@ -71,6 +78,10 @@ class Place:
     node: int
 
 
+class StaysAway(Exception):
+    """The client gives its interrupted request up."""
+
+
 class Client:
     def __init__(self, place: Place) -> None:
         self.place = place
@@ -79,19 +90,24 @@ class Client:
         self.before: Callable[[socket.socket], None] = lambda _: None
         self.after: Callable[[], int | None] = lambda: None
 
-    def exchange(self, connection: socket.socket, ask: Callable[[], Result], repeat: Callable[[int], Result]) -> Result:
+    def exchange(self, ask: Callable[[], Result], repeat: Callable[[], Result], prepare_repeat: Callable[[], None] = lambda: None) -> Result:
         """Sends the request that the sweep interrupts."""
-        self.before(connection)
+        self.before(self.connection())
         try:
             answer = ask()
         except (OSError, Refused):
             if (node := self.after()) is None:
                 raise
-            return repeat(node)
+            self.move_to(node)
+            prepare_repeat()
+            return self.exchange(repeat, repeat, prepare_repeat)
         # The node has sent its whole reply, so a kill has come too late to matter.
         if (node := self.after()) is not None:
             self.move_to(node)
         return answer
+
+    def connection(self) -> socket.socket:
+        raise NotImplementedError
 
     def use_folder(self) -> None:
         """Has the client's node borrow the folder, so that it answers early where it may."""
@@ -128,6 +144,9 @@ class SmbClient(Client):
     def leave(self) -> None:
         self.smb.disconnect()
 
+    def connection(self) -> socket.socket:
+        return self.smb.socket
+
     def path(self, name: str) -> str:
         return f"{self.place.folder}/{name}"
 
@@ -141,11 +160,11 @@ class SmbClient(Client):
         def send(flags: int) -> bytes:
             return patiently(lambda: self.smb.compound(requests(), flags), "FILE_NOT_AVAILABLE")
 
-        def repeat(node: int) -> bytes:
-            self.move_to(node)
-            return send(self.repeat_flags)
+        return self.exchange(lambda: send(0), lambda: send(self.repeat_flags))
 
-        return self.exchange(self.smb.socket, lambda: send(0), repeat)
+    def through(self, name: str, modes: tuple[int, int, int, int], *between: tuple[int, bytes]) -> None:
+        """Opens an entry, uses it and closes it in one compound."""
+        self.request(lambda: [(raw_smb.CREATE, create_request(self.path(name), modes, {})), *between, CLOSING])
 
     def contexts_of_tries(self) -> Callable[[], dict[bytes, bytes]]:
         contexts = self.durable()
@@ -171,58 +190,88 @@ class SmbClient(Client):
         """Makes the old name anew, as a program does whose log was rotated."""
         self.write_file("old", NEW)
 
+    def enter(self) -> None:
+        """Makes a file in another client's new folder."""
+        self.write_file("new/inside", NEW)
+
 
 class Windows(SmbClient):
     """Windows sets the replay flag, and reconnects its handles before it repeats a request."""
 
     repeat_flags = raw_smb.REPLAY
-    # The request that reconnects the open of a rename.
-    reconnect = b""
+    # The open through which a request goes, and the request that reconnects it.
+    file = reconnect = b""
 
     def move_to(self, node: int) -> None:
         super().move_to(node)
         if self.reconnect:
-            patiently(lambda: self.smb.call(raw_smb.CREATE, self.reconnect), "FILE_NOT_AVAILABLE")
+            self.file = patiently(lambda: self.smb.call(raw_smb.CREATE, self.reconnect), "FILE_NOT_AVAILABLE")[128:144]
 
     def create_private(self) -> None:
         """Only the file's owner gets rights."""
         owner_rights = struct.pack("<BB5xBI", 1, 1, 3, 4)
         self.write_file("new", OVERWRITE_OR_NEW, {b"SecD": raw_smb.descriptor((owner_rights, ALL), control=PROTECTED_DACL)})
 
-    def rename(self) -> None:
+    def mkdir(self) -> None:
+        contexts = {b"DH2Q": self.durable()[b"DH2Q"]}
+        request = create_request(self.path("new"), (MAY_READ, SHARE_ALL, NEW, FOLDER), contexts)
+        folder = self.request(lambda: [(raw_smb.CREATE, request)])[128:144]
+        self.smb.close(folder)
+
+    def through_handle(self, name: str, modes: tuple[int, int, int, int], change: Callable[[bytes], tuple[int, bytes]]) -> None:
+        """Sends one request through a durable open."""
         contexts = self.durable()
-        access = MAY_READ | MAY_DELETE
-        file = self.smb.open(self.path("old"), access, OPEN, contexts)
-        again = {b"DH2C": file + contexts[b"DH2Q"][16:] + contexts[b"DH2Q"][4:8], b"RqLs": contexts[b"RqLs"]}
-        self.reconnect = create_request(self.path("old"), (access, SHARE_ALL, OPEN, 0), again)
-        self.request(lambda: [(raw_smb.SET, setting(file, raw_smb.RENAME, new_name(self.path("new"), True)))])
-        self.smb.close(file)
+        self.file = self.smb.call(raw_smb.CREATE, create_request(self.path(name), modes, contexts))[128:144]
+        again = {b"DH2C": self.file + contexts[b"DH2Q"][16:] + contexts[b"DH2Q"][4:8], b"RqLs": contexts[b"RqLs"]}
+        self.reconnect = create_request(self.path(name), modes, again)
+        self.request(lambda: [change(self.file)])
+        self.smb.close(self.file)
+        self.reconnect = b""
+
+    def rename(self) -> None:
+        name = new_name(self.path("new"), True)
+        self.through_handle("old", (MAY_READ | MAY_DELETE, SHARE_ALL, OPEN, 0), lambda file: (raw_smb.SET, setting(file, raw_smb.RENAME, name)))
+
+    def symlink(self) -> None:
+        self.through_handle("new", (MAY_WRITE | raw_smb.MAY_TOUCH | MAY_DELETE, SHARE_ALL, NEW, raw_smb.LINK_ITSELF), turning_into_link)
 
     def rotate(self) -> None:
         self.rename()
         self.refill()
 
 
-class Linux(SmbClient):
-    """Linux changes a name in one compound. It repeats a request without the replay flag."""
+class ByPath(SmbClient):
+    """Linux and macOS change a name in one compound. They repeat a request without the replay flag."""
 
+    def mkdir(self) -> None:
+        self.through("new", (raw_smb.MAY_TOUCH, SHARE_ALL, NEW, FOLDER))
+
+    def symlink(self) -> None:
+        self.through("new", (raw_smb.MAY_TOUCH | MAY_DELETE, SHARE_ALL, NEW, raw_smb.LINK_ITSELF), turning_into_link(SAME_FILE))
+
+    def rename(self) -> None:
+        self.through("old", (MAY_DELETE, SHARE_ALL, OPEN, 0), (raw_smb.SET, setting(SAME_FILE, raw_smb.RENAME, new_name(self.path("new"), True))))
+
+
+class Mac(ByPath):
+    def connect(self, node: int, previous: int | None) -> Smb:
+        smb = super().connect(node, previous)
+        smb.close(smb.open("", MAY_LOOK, contexts=QUERY))
+        return smb
+
+    def remove(self) -> None:
+        self.through("old", (MAY_DELETE, SHARE_ALL, OPEN, 0), (raw_smb.SET, setting(SAME_FILE, raw_smb.DISPOSITION, b"\1")))
+
+
+class Linux(ByPath):
     kind = LinuxSmb
 
     def contexts_of_tries(self) -> Callable[[], dict[bytes, bytes]]:
         """Each try has a new CreateGuid and a new lease key."""
         return self.durable
 
-    def through(self, name: str, modes: tuple[int, int, int, int], *between: tuple[int, bytes]) -> None:
-        self.request(lambda: [(raw_smb.CREATE, create_request(self.path(name), modes, {})), *between, CLOSING])
-
-    def mkdir(self) -> None:
-        self.through("new", (raw_smb.MAY_TOUCH, SHARE_ALL, NEW, FOLDER))
-
     def remove(self) -> None:
         self.through("old", (MAY_DELETE, SHARE_ALL, OPEN, DELETE_ON_CLOSE))
-
-    def rename(self) -> None:
-        self.through("old", (MAY_DELETE, SHARE_ALL, OPEN, 0), (raw_smb.SET, setting(SAME_FILE, raw_smb.RENAME, new_name(self.path("new"), True))))
 
     def link(self) -> None:
         self.through("old", (MAY_LOOK, SHARE_ALL, OPEN, 0), (raw_smb.SET, setting(SAME_FILE, raw_smb.LINK, new_name(self.path("new"), False))))
@@ -245,12 +294,18 @@ class NfsClient(Client):
         self.nfs.disconnect()
 
     def request(self, *operations: bytes) -> raw_nfs.Reader:
-        def repeat(node: int) -> raw_nfs.Reader:
-            self.move_to(node)
-            self.nfs.sequences[0] -= 1
-            return self.nfs.call(*operations)
+        def send() -> raw_nfs.Reader:
+            return patiently(lambda: Nfs.call(self.nfs, *operations), "DELAY", "GRACE")
 
-        return self.exchange(self.nfs.socket, lambda: patiently(lambda: Nfs.call(self.nfs, *operations), "DELAY"), repeat)
+        def lose_session() -> None:
+            self.nfs.sequences[0] -= 1
+            equal(outcome(send), "BADSESSION")
+            self.nfs.renew_session()
+
+        return self.exchange(send, send, lose_session)
+
+    def connection(self) -> socket.socket:
+        return self.nfs.socket
 
     def write_file(self, name: str, how: bytes) -> None:
         claim = words(0, 3, 0) + self.nfs.client + opaque("owner") + words(1) + how + with_mode(0o644) + words(0) + opaque(name)

@@ -4,10 +4,11 @@ The crash points lie before and after each call that changes the folder, and bef
 answers and the folder must then equal those of a run without a kill. With a rival, either order of
 the two clients will do.
 
-`--faults` adds two more faults. In a stall the node lives, and its call lands after the client has
-moved. After an EIO the operation may also fail, if it leaves the folder as it was.
+`--faults` chooses other faults, which `tracer.Kind` describes. After an EIO the operation may also
+fail, if it leaves the folder as it was.
 """
 
+import contextlib
 import itertools
 import os
 import socket
@@ -23,8 +24,8 @@ from threading import Thread
 
 from harness import raw_smb
 from harness.cluster import EXPORTED, Cluster, put
-from harness.host import PATIENCE, run
-from harness.mounts import KINDS, below
+from harness.host import PATIENCE, pgrep, run, until
+from harness.mounts import KINDS, below, mount_ceph
 from harness.options import OPTIONS, require_known
 from harness.raw import Refused, outcome
 from harness.runner import Checks
@@ -33,8 +34,10 @@ from once.clients import (
     READ_CONTROL,
     Client,
     Linux,
+    Mac,
     NfsClient,
     Place,
+    StaysAway,
     Windows,
     nfs_port,
     patiently,
@@ -60,6 +63,8 @@ LATE_CALLS_SECONDS = 0.3
 # A mount of a cluster file system can show old attributes for so long.
 CACHED_SECONDS = 2
 OWNER_AND_DACL = 5
+# The operations of a second client that could make an operation happen twice.
+RIVALS = {"create": ["create"], "mkdir": ["mkdir"], "symlink": ["symlink"], "link": ["link"], "rename": ["rename", "refill"], "remove": ["remove", "refill"]}
 
 
 @dataclass(frozen=True)
@@ -68,29 +73,40 @@ class Row:
     operation: str
     # The operation of a second client of the same kind, which acts right after the kill.
     rivalry: str | None = None
+    # The client does not repeat its request, so the other nodes have to clean up.
+    stays_away: bool = False
 
     def __str__(self) -> str:
-        return f"{self.kind.__name__.removesuffix('Client').lower()} {self.operation}, " + (f"rival {self.rivalry}" if self.rivalry else "alone")
+        company = f"rival {self.rivalry}" if self.rivalry else "no repeat" if self.stays_away else "alone"
+        return f"{self.kind.__name__.removesuffix('Client').lower()} {self.operation}, {company}"
 
 
 def rows(kind: type[Client], *operations: str) -> Iterator[Row]:
-    """Each operation runs alone, and beside the rivals that could make it happen twice."""
-    rivals = {"create": ["create"], "mkdir": ["mkdir"], "symlink": ["symlink"], "link": ["link"], "rename": ["rename", "refill"], "remove": ["remove", "refill"]}
+    """Each operation runs alone, and beside its rivals."""
     for operation in operations:
-        yield from (Row(kind, operation, rivalry) for rivalry in [None, *rivals.get(operation, [])])
+        yield from (Row(kind, operation, rivalry) for rivalry in [None, *RIVALS.get(operation, [])])
 
 
 ROWS = [
     *rows(NfsClient, "create", "save", "mkdir", "symlink", "link", "rename", "remove"),
-    *rows(Linux, "create", "save", "mkdir", "link", "rename", "remove"),
-    *rows(Windows, "create", "save", "create_private", "overwrite"),
+    *rows(Linux, "create", "save", "mkdir", "symlink", "link", "rename", "remove"),
+    *rows(Mac, "create", "mkdir", "symlink", "rename", "remove"),
+    *rows(Windows, "create", "save", "create_private", "overwrite", "mkdir"),
     Row(Windows, "overwrite", "rotate"),
     Row(Windows, "rename"),
     Row(Windows, "rename", "refill"),
+    Row(Windows, "symlink"),
+    Row(Linux, "mkdir", "enter"),
+    *(Row(kind, operation, stays_away=True) for kind in (NfsClient, Linux) for operation in ("mkdir", "symlink")),
 ]
-# This is an open fault (docs/names.md). The rival's break closes the first open, so the replay
-# overwrites a second file.
-FAILS_AFTER_STALL = Row(Windows, "overwrite", "rotate")
+# Without `--faults` or `--rounds` the sweep has to end within 5 minutes. It then leaves out most
+# rows of a Mac, and those without a rival that also have a row with one.
+QUICK_ROWS = [
+    row
+    for row in ROWS
+    if (row.rivalry or row.stays_away or row.operation not in RIVALS or row.kind is Windows)
+    and (row.kind is not Mac or row.rivalry in ("mkdir", "refill"))
+]
 
 
 @dataclass(frozen=True)
@@ -102,7 +118,8 @@ class Result:
 
 class Sweep(Cluster):
     def __init__(self, storage: str = "local") -> None:
-        super().__init__(points=None if storage == "local" else below(KINDS[storage]()))
+        self.mounts = [] if storage == "local" else KINDS[storage]()
+        super().__init__("[fence]\nceph = []" if storage == "ceph" else "", points=self.mounts and below(self.mounts))
         if self.points:
             # The sweep looks at the folders through the mount of a node that lives.
             run("mount", "--bind", self.points[RIVAL - 1], self.root)
@@ -113,7 +130,18 @@ class Sweep(Cluster):
 
     def start(self, node: int, *through: str) -> None:
         self.edit(node, f'"{self.host(node)}:2049"', f'"127.0.0.1:{nfs_port(node)}"')
-        super().start(node, *through, *(self.tracer.launcher if node == VICTIM else ()))
+        super().start(node, *through, *(self.tracer.launcher if node != RIVAL else ()))
+
+    def machine_of(self, node: int) -> list[int]:
+        """The processes that a power cut ends beside the node."""
+        return [*self.watchers(node), *pgrep("-f", f"^ceph-fuse -f {self.mounts[node - 1]}$")]
+
+    def restart(self, node: int, fault: Fault) -> None:
+        """Starts a node again that this fault has ended."""
+        if fault.kind is Kind.POWER:
+            run("umount", "--lazy", self.mounts[node - 1])
+            mount_ceph(self.mounts[node - 1])
+        self.start(node)
 
     def describe(self, share: str, entry: Path) -> str:
         facts = entry.lstat()
@@ -152,19 +180,47 @@ class Play:
 
     def begin_trace(self, connection: socket.socket) -> None:
         disconnect = partial(connection.shutdown, socket.SHUT_RDWR)
-        self.sweep.tracer.trace = Trace(self.sweep.running[VICTIM].pid, self.folder, peer_of(connection), self.fault, disconnect)
+        companions = self.sweep.machine_of(VICTIM) if self.fault and self.fault.kind is Kind.POWER else []
+        self.sweep.tracer.trace = Trace(self.sweep.running[VICTIM].pid, self.folder, peer_of(connection), self.fault, disconnect, companions)
 
     def end_trace(self) -> int | None:
         trace, self.sweep.tracer.trace = self.sweep.tracer.trace, None
         assert trace
+        self.client.before, self.client.after = lambda _: None, lambda: None
         self.points = trace.points
         self.injector = trace.injector
         if not trace.injector or not self.fault or self.fault.kind is Kind.EIO:
             return None
-        if self.fault.kind is Kind.KILL:
+        if self.fault.kind is Kind.TWICE:
+            return self.prepare_second_kill(self.fault)
+        if self.fault.kind is not Kind.STALL:
             self.sweep.running.pop(VICTIM).wait(PATIENCE)
+        if self.row.stays_away:
+            raise StaysAway
         self.let_rival_act(RIVAL_SECONDS)
         return NEXT
+
+    def prepare_second_kill(self, first: Fault) -> int:
+        """The next node dies while it cleans up after the first, or else during the repeat."""
+        folder = Path("/nowhere") if first.spares_changes else self.folder
+        trace = self.sweep.tracer.trace = Trace(self.sweep.running[NEXT].pid, folder, "", Fault(Kind.KILL, 0), lambda: None)
+
+        def restart_if_killed() -> int | None:
+            if not trace.injector:
+                return None
+            self.client.before, self.client.after = lambda _: None, lambda: None
+            self.sweep.running.pop(NEXT).wait(PATIENCE)
+            self.sweep.settle(NEXT)
+            return VICTIM
+
+        self.sweep.running.pop(VICTIM).wait(PATIENCE)
+        self.sweep.start(VICTIM)
+        until("the first node is back, or the next one has died", lambda: trace.injector or self.sweep.page(VICTIM, "/readyz/shares"))
+        self.client.before = lambda connection: setattr(trace, "connection", peer_of(connection))
+        self.client.after = restart_if_killed
+        node = restart_if_killed() or NEXT
+        self.let_rival_act(RIVAL_SECONDS)
+        return restart_if_killed() or node
 
     def let_rival_act(self, seconds: int = PATIENCE) -> None:
         if self.row.rivalry:
@@ -181,13 +237,27 @@ class Play:
             if self.injector and self.fault and self.fault.kind is Kind.STALL:
                 self.injector.join()
                 time.sleep(LATE_CALLS_SECONDS)
+        except StaysAway:
+            answer = "none"
         finally:
+            self.sweep.tracer.trace = None
             for client in filter(None, (self.client, self.rival)):
                 client.leave()
-            if VICTIM not in self.sweep.running:
-                self.sweep.start(VICTIM)
+            if self.fault and VICTIM not in self.sweep.running:
+                self.sweep.restart(VICTIM, self.fault)
         rivals_answer = self.rivals_answer.result(0) if self.rivals_answer else None
         return Result(answer, rivals_answer, self.entries())
+
+    def await_entries(self, allowed: list[tuple[str, ...]], seconds: int) -> tuple[str, ...]:
+        """The entries as soon as they are among the allowed ones, or else after this time."""
+        deadline = time.monotonic() + seconds
+        while time.monotonic() < deadline:
+            # A node may remove an entry while the sweep reads it.
+            with contextlib.suppress(FileNotFoundError):
+                if (entries := self.entries()) in allowed:
+                    return entries
+            time.sleep(0.1)
+        return self.entries()
 
     def entries(self) -> tuple[str, ...]:
         entries = [entry for entry in sorted(self.folder.iterdir()) if not entry.name.startswith(".tenure")]
@@ -200,6 +270,8 @@ def faults_at(points: list[str], kind: Kind) -> list[Fault]:
         return [Fault(kind, number, STALL_SECONDS) for number in numbers]
     if kind is Kind.EIO:
         return [Fault(kind, number) for number in numbers if points[number].startswith("before") and points[number] != "before the reply"]
+    if kind is Kind.TWICE:
+        return [Fault(kind, number, spares_changes=spares) for number in numbers for spares in (False, True)]
     paused = numbers if OPTIONS.rounds > 1 else numbers[-1:]
     return [Fault(kind, number) for number in numbers] + [Fault(kind, number, DEFERRED_SECONDS) for number in paused]
 
@@ -213,13 +285,15 @@ def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
     allowed = [first.run(), *([Play(sweep, share, row).run(is_rival_first=True)] if row.rivalry else [])]
     assert allowed[0].answer == "OK", f"the operation fails without a kill: {allowed[0]}"
     assert len(first.points) > 1, f"the tracer has seen no change: {first.points}"
+    if row.stays_away:
+        allowed += [Result("none", None, entries) for entries in (untouched, allowed[0].entries)]
     wrong = []
     for fault in faults_at(first.points, kind):
         play = Play(sweep, share, row, fault)
         result = play.run()
-        if result not in allowed and sweep.points:
-            time.sleep(CACHED_SECONDS)
-            result = replace(result, entries=play.entries())
+        if result not in allowed and (row.stays_away or sweep.points):
+            seconds = PATIENCE if row.stays_away else CACHED_SECONDS
+            result = replace(result, entries=play.await_entries([order.entries for order in allowed], seconds))
         has_failed_cleanly = kind is Kind.EIO and result.answer != "OK" and result.entries in after_failure
         if result not in allowed and not has_failed_cleanly:
             wrong.append(f"{play.points[-1]} (point {fault.point}, pause {fault.pause} s): {result}")
@@ -232,16 +306,23 @@ def validate() -> None:
     require_known("--faults", OPTIONS.faults, [kind.value for kind in Kind])
 
 
+def applies(kind: Kind, row: Row, storage: str) -> bool:
+    if kind is Kind.POWER:
+        return storage == "ceph"
+    if kind is Kind.EIO:
+        # A failed call is over before a rival could act, and its client gets an answer.
+        return not row.rivalry and not row.stays_away
+    return kind is Kind.KILL or not row.stays_away
+
+
 def checks_on(storage: str) -> Checks:
     with Sweep(storage) as sweep:
         sweep.form(3)
         for share in OPTIONS.shares or ["plain"]:
             sweep.open_share(share, EXPORTED, *SHARES[share])
-            for kind, row in itertools.product(map(Kind, OPTIONS.faults or ["kill"]), ROWS):
-                # A failed call is over before a rival could act.
-                if kind is Kind.EIO and row.rivalry or kind is Kind.STALL and row == FAILS_AFTER_STALL:
-                    continue
-                yield f"{storage}, {share}, {kind.value}: {row}", partial(sweep_row, sweep, share, row, kind)
+            for kind, row in itertools.product(map(Kind, OPTIONS.faults or ["kill"]), ROWS if OPTIONS.rounds > 1 or OPTIONS.faults else QUICK_ROWS):
+                if applies(kind, row, storage):
+                    yield f"{storage}, {share}, {kind.value}: {row}", partial(sweep_row, sweep, share, row, kind)
 
 
 def checks() -> Checks:

@@ -56,6 +56,10 @@ os.execv(sys.argv[2], sys.argv[2:])
 class Kind(enum.Enum):
     # The node dies.
     KILL = "kill"
+    # The node dies, and so does the next one while it cleans up or answers the repeat.
+    TWICE = "twice"
+    # The node dies together with its mount of CephFS, and with all that this has cached.
+    POWER = "power"
     # The call hangs, and the client gives its connection up. The node lives on.
     STALL = "stall"
     # The call fails with EIO, and changes nothing.
@@ -70,6 +74,8 @@ class Fault:
     point: int
     # The seconds for which the call hangs first. The node's other threads go on meanwhile.
     pause: float = 0
+    # With `Kind.TWICE`, the next node dies only before its reply, and not at its first change.
+    spares_changes: bool = False
 
 
 @dataclass
@@ -83,6 +89,8 @@ class Trace:
     fault: Fault | None
     # Ends the client's connection.
     disconnect: Callable[[], None]
+    # The further processes that die with the node.
+    companions: list[int] = field(default_factory=list)
     points: list[str] = field(default_factory=list)
     # The change after which the node has made no traced call yet.
     last_change: str | None = None
@@ -92,9 +100,9 @@ class Trace:
     def point_at(self, thread: int, call: int, arguments: list[int]) -> str | None:
         """Names the crash point before this call, if there is one."""
         try:
-            target = os.readlink(f"/proc/{thread}/fd/{arguments[DESCRIPTOR_AT.get(call, 0)]}")
+            target = os.readlink(f"/proc/{self.process}/task/{thread}/fd/{arguments[DESCRIPTOR_AT.get(call, 0)]}")
         except OSError:
-            # The argument is no descriptor.
+            # The argument is no descriptor, or the thread is another node's.
             return None
         if call in (WRITEV, SENDTO):
             return "before the reply" if target == self.connection else None
@@ -166,7 +174,8 @@ def inject(trace: Trace, fault: Fault, listener: int, notice: int) -> None:
     if fault.kind is Kind.STALL:
         trace.disconnect()
     time.sleep(fault.pause)
-    if fault.kind is Kind.KILL:
-        os.kill(trace.process, signal.SIGKILL)
-    else:
+    if fault.kind in (Kind.STALL, Kind.EIO):
         respond(listener, notice, errno.EIO if fault.kind is Kind.EIO else 0)
+        return
+    for process in (*trace.companions, trace.process):
+        os.kill(process, signal.SIGKILL)

@@ -11,7 +11,7 @@ from harness.guest import Linux, booted
 from harness.host import each, equal
 
 from programs import workloads
-from programs.mounts import ANN, PLAIN, POSIX, with_ann
+from programs.mounts import PLAIN, POSIX, with_ann
 from programs.relay import HOST, Loss, Relay
 
 # Each change works in a folder that has the file `old` and the folder `empty`. The error is that of
@@ -60,16 +60,6 @@ class Stage:
 
         equal((change, self.attempt(folder, change, Loss(False, overtake))), (change, error))
 
-    def unfinished_folder(self) -> None:
-        """The node dies between mkdir(2) and the chown."""
-
-        def die_halfway() -> None:
-            self.end_node(True)
-            (self.host / "unfinished/new").mkdir()
-
-        equal(self.attempt("unfinished", "mkdir", Loss(False, die_halfway)), "")
-        equal((self.host / "unfinished/new").stat().st_uid, ANN)
-
     def sync_of_an_idle_handle(self) -> None:
         """Linux sends the FLUSH without a reconnect."""
         file = self.linux.call(os.open, self.point / "idle", os.O_CREAT | os.O_RDWR)
@@ -97,6 +87,5 @@ def check_repeats() -> None:
             partial(persistent.own_change, "create", False),
             *(partial(posix.own_change, change, True) for change in ("create", "symlink", "rename")),
             *(partial(posix.rivals_change, change, True) for change in ("mkdir", "unlink")),
-            posix.unfinished_folder,
             plain.sync_of_an_idle_handle,
         )

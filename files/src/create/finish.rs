@@ -10,7 +10,7 @@ use tenure_sdk::Opened;
 pub(super) use self::prepare::prepare;
 use super::grant::{Granted, early};
 use super::resolve::Target;
-use super::{Created, Wanted};
+use super::{Created, Wanted, recognize};
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::notify::Event;
@@ -27,12 +27,15 @@ pub(super) async fn finish(
     granted: Granted,
 ) -> Result<Option<Created>> {
     let Granted { opened, asked_at, is_early, seal, doubted_path } = granted;
-    let (made, rights) = (target.made, target.rights);
+    let Target { made, rights, .. } = target;
     let mut open = Open::new(opened.open, share, Arc::clone(&target.handle), rights.granted, wanted.options)
         .with_reader(target.reader.clone());
-    (open.lease, open.linked, open.create_guid) = (opened.lease.map(|lease| lease.key), target.linked, wanted.create_guid());
-    (open.is_posix, open.seal) = (wanted.is_of_nfs(), seal);
-    open.has_marked_file = made && wanted.gets_mark() && caller.waiter.linux_client().is_some() && open.kind() == Kind::File;
+    open.lease = opened.lease.map(|lease| lease.key);
+    open.linked = target.linked;
+    open.create_guid = wanted.create_guid();
+    open.is_posix = wanted.is_of_nfs();
+    open.seal = seal;
+    open.has_marked_file = made && open.kind() == Kind::File && caller.mark_for(wanted).is_some();
     let lets_enter = wanted.share_access.contains(ShareAccess::WRITE) && !rights.granted.contains(AccessMask::DELETE);
     open.guards_folder = open.kind() == Kind::Directory && !lets_enter;
     if opened.durable.is_some() {
@@ -43,6 +46,9 @@ pub(super) async fn finish(
             && !open.run(caller, Cost::Short, move |handle| handle.is_at(&path)).await?
         {
             return Ok(None);
+        }
+        if wanted.replay && wanted.overwrites() && !made {
+            Box::pin(recognize::check_first_overwrite(caller, wanted, &open)).await?;
         }
         prepare(caller, wanted, &open, (made, target.first_look.clone()), (&opened, asked_at)).await
     };

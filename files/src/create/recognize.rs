@@ -5,7 +5,7 @@
 //! | [`replay`] | has the replay flag and a CreateGuid that the table knows |
 //! | [`again`] | reconnects an open that the table has kept |
 //! | [`reclaim`] | reconnects an early open that the table has never had |
-//! | [`repeated`] | is an exclusive creation that Linux repeats without the flag |
+//! | [`repeated`] | is an exclusive creation that Linux or a Mac repeats without the flag |
 
 mod again;
 mod reclaim;
@@ -15,7 +15,7 @@ mod replay;
 use std::sync::Arc;
 
 pub use self::again::Reconnecting;
-pub(super) use self::replay::{answer as answer_replay, find_and_answer as recognize};
+pub(super) use self::replay::{answer as answer_replay, check_first_overwrite, find_and_answer as recognize};
 use super::{Created, Wanted};
 use crate::caller::Caller;
 use crate::error::Result;

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use lease::OplockLevel;
+use lease::{OpenedAs, OplockLevel};
 use storage::Error::{AccessDenied, Exists, InvalidName, NotDirectory, NotFound, PathNotFound};
-use storage::{Special, SpecialKind};
+use storage::{Case, SmbPath, Special, SpecialKind};
 use tenure_boxed::boxed;
 
 use super::{Created, Wanted};
@@ -107,6 +107,31 @@ impl Share {
             Some(self.spelled(caller, wanted.path.clone()).await?).filter(|path| path.stream().is_none()).ok_or(InvalidName)?;
         let made = self.make_special_at(caller, &path, file, wanted.case()).await?;
         Ok(Created { action: CreateAction::Created, ..self.grant_special(caller, &wanted, made, AccessMask::FILE_ALL).await? })
+    }
+
+    /// Answers the reconnect of an open whose file is gone, if its client has made that file only to
+    /// turn it into a special one. Windows makes each link so.
+    pub(super) async fn open_in_place_of_placeholder(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        before: &OpenedAs,
+    ) -> Result<Option<Created>> {
+        let options = CreateOptions::from_bits_retain(before.options);
+        if before.action != lease::CreateAction::Created || !options.contains(CreateOptions::OPEN_REPARSE_POINT) {
+            return Ok(None);
+        }
+        let share = Arc::clone(self);
+        let path = SmbPath::parse(&before.name)?;
+        let find = move || if share.reaches(&path) { share.special_at(&path, Case::Exact) } else { Ok(None) };
+        let special = match caller.run(self, Cost::Short, find).await {
+            Ok(Some(special)) => special,
+            Ok(None) | Err(NotFound | PathNotFound) => return Ok(None),
+            Err(error) => return Err(error.into()),
+        };
+        // The open keeps the rights that it was granted, as far as its share still allows them.
+        let access = AccessMask::from_bits_retain(before.access.0) & self.config().allows(&caller.token);
+        let wanted = Wanted::new(special.path.clone(), access, CreateDisposition::Open);
+        self.grant_special(caller, &wanted, special, access).await.map(Some)
     }
 
     /// Opens a special file with the desired rights, if they are among the `maximal` ones.

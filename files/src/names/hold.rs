@@ -40,7 +40,9 @@ impl Drop for EarlyChange {
     fn drop(&mut self) {
         self.service.early_name_changes.fetch_add(1, Ordering::SeqCst);
         self.service.table.with_custodian(|custodian, _| {
-            if let Some(intent) = self.intent.take().filter(|_| self.done) {
+            if self.done
+                && let Some(intent) = self.intent.take()
+            {
                 custodian.note_unconfirmed(*intent);
             }
             custodian.end_change(self.open, self.done);

@@ -26,7 +26,7 @@ enum Found {
 }
 
 impl Share {
-    /// Like [`was_done_before`](Share::was_done_before), for a request of Linux' SMB client. It is
+    /// Like [`was_done_before`](Share::was_done_before), for a request of an SMB client. It is
     /// also true if the table cannot know the outcome, and the change could destroy a newer file.
     #[doc(hidden)]
     #[boxed]
@@ -57,7 +57,7 @@ impl Share {
                 );
             }
             // A fenced mount reports existing files as missing, so its answer proves no removal.
-            None if !caller.service.may_miss_files_of(self) && self.has_made(caller, change.clone()).await? => {}
+            None if !caller.service.may_miss_files_of(self) && self.has_own_result(caller, folder, &table_path, change).await? => {}
             // The request must not look the name up again, because a newer file may get it.
             None => return Err(storage::Error::NotFound.into()),
         }
@@ -66,6 +66,23 @@ impl Share {
         caller.waiter.note_key_sent();
         caller.service.ask_about_repeat(RepeatCommand::NoteDone(done.into())).await?;
         Ok(true)
+    }
+
+    /// True if the old name of a change has gone through the lost custodian, and a rename's file has
+    /// got its new name.
+    async fn has_own_result(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        folder: Folder,
+        old_path: &Arc<str>,
+        change: &RepeatedChange,
+    ) -> Result<bool> {
+        let old_path = Arc::clone(old_path);
+        if caller.await_table(move |state| state.was_removed_by_other_server(folder, &old_path)).await? {
+            return Ok(false);
+        }
+        let RepeatedChange::Rename(_, new) = change else { return Ok(true) };
+        Ok(self.entry_at(caller, new.clone()).await?.is_some() || self.has_lost_name(caller, new.clone()).await?)
     }
 
     /// The folder of `path`, if another node may have answered a change of this client early there.
@@ -84,7 +101,7 @@ impl Share {
         }
         let spelled = self.spelled(caller, path.clone()).await?;
         match self.locate(caller, &spelled).await {
-            Ok(place) => Ok(Some(Folder { volume, id: place.folder }).filter(|folder| folders.contains(folder))),
+            Ok(place) => Ok(folders.into_iter().find(|folder| folder.id == place.folder)),
             // The request itself gets the error in the form that its client expects.
             Err(Error::File(storage::Error::NotFound | storage::Error::PathNotFound | storage::Error::AccessDenied)) => Ok(None),
             Err(error) => Err(error),
@@ -103,7 +120,12 @@ impl Share {
             return caller.service.read_table(move |state| state.has_names_of_other_servers(folder)).await;
         };
         // The table hears of a new file only once it is finished.
-        self.await_living_maker(caller, path, Case::Ignored).await?;
+        let volume = self.volume.clone();
+        let asked = path.clone();
+        let entry = caller.run(self, Cost::Long, move || volume.open_for_request(&asked, Case::Ignored)).await?.into_handle();
+        if entry.looked_unfinished() {
+            self.await_finished(caller, Arc::new(entry)).await?;
+        }
         caller.service.await_maker(&FileKey { file, ..folder.key() }, folder.id).await;
         let path = path.to_string();
         caller.service.read_table(move |state| state.was_given_by_other_server(folder, file, &path)).await
@@ -116,7 +138,7 @@ impl Share {
         let path = path.clone();
         let locate = move || {
             share.check_passing(&token, &path)?;
-            if let Some((special, 0)) = share.volume.first_special(&path, Case::Ignored)? {
+            if let Some(special) = share.special_at(&path, Case::Ignored)? {
                 return Ok(Place { folder: Named::Special(&special).link().folder, entry: Some(Found::Special) });
             }
             let looked = share.volume.lookup(&path)?;

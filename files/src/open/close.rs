@@ -43,7 +43,9 @@ impl Open {
     pub async fn release(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
         if self.special.is_some() {
             self.closed.cancel();
-            return if self.deletes() { Box::pin(self.remove_special(caller)).await } else { Ok(()) };
+            let released = if let Some(placeholder) = self.take_placeholder() { placeholder.release(caller).await } else { Ok(()) };
+            let removed = if self.deletes() { Box::pin(self.remove_special(caller)).await } else { Ok(()) };
+            return removed.and(released);
         }
         if self.is_deleting() && self.is_resource_fork() {
             // If the table cannot be told, the close fails too.

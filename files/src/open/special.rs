@@ -25,12 +25,14 @@ pub(super) struct SeenSpecial {
     /// It lacks the descriptors of the folders above, which can be large and can change.
     special: Arc<Special>,
     pub(super) stat: Stat,
+    /// See [`Open::keep_placeholder`].
+    placeholder: Option<Arc<Open>>,
 }
 
 impl SeenSpecial {
     fn new(mut special: Special, stat: Stat) -> SeenSpecial {
         special.above = Vec::new();
-        SeenSpecial { special: Arc::new(special), stat }
+        SeenSpecial { special: Arc::new(special), stat, placeholder: None }
     }
 }
 
@@ -47,6 +49,25 @@ impl Open {
     #[doc(hidden)]
     pub fn special_file(&self) -> Option<SpecialFile> {
         self.special().as_deref().map(SpecialFile::of)
+    }
+
+    /// Keeps the durable open of the empty entry that this special file has replaced, until this
+    /// open ends. Its client can then reconnect the handle. False if there is no need for that.
+    #[doc(hidden)]
+    pub fn keep_placeholder(&self, placeholder: &Arc<Open>) -> bool {
+        match &self.special {
+            Some(seen) if placeholder.is_kept() => {
+                seen.lock().placeholder = Some(Arc::clone(placeholder));
+                true
+            }
+            Some(_) | None => false,
+        }
+    }
+
+    /// Takes the open that [`keep_placeholder`](Open::keep_placeholder) has kept.
+    #[doc(hidden)]
+    pub fn take_placeholder(&self) -> Option<Arc<Open>> {
+        self.special.as_ref()?.lock().placeholder.take()
     }
 
     pub(crate) fn entry(&self) -> Entry {
@@ -99,8 +120,8 @@ impl Open {
         let changed = self.find_special(caller).await?;
         if let Some(seen) = &self.special {
             let (mut seen, now) = (seen.lock(), changed.stat);
-            *seen =
-                SeenSpecial::new(changed, Stat { accessed: now.accessed, written: now.written, changed: now.changed, ..seen.stat });
+            let stat = Stat { accessed: now.accessed, written: now.written, changed: now.changed, ..seen.stat };
+            *seen = SeenSpecial { placeholder: seen.placeholder.take(), ..SeenSpecial::new(changed, stat) };
         }
         Ok(())
     }

@@ -110,6 +110,25 @@ impl Inode {
         Ok(InodeAttributes { id: self.id(), file_type: self.file_type(), uid, gid, mode, stat })
     }
 
+    /// Changes a special file, which no client can cache. Afterwards the table breaks the leases on
+    /// its folder.
+    async fn change_in_folder(
+        &self,
+        caller: &mut Caller<'_>,
+        folder: FileId,
+        change: impl FnOnce() -> storage::Result<()> + Send + 'static,
+    ) -> Result<()> {
+        caller.check_client_stays()?;
+        let service = Arc::clone(&caller.service);
+        let _underway = service.changes.token();
+        let changed = caller.run(&self.share, Cost::Long, move || service.allows().then(change).transpose()).await;
+        if matches!(changed, Ok(Some(())) | Err(storage::Error::Io(_))) {
+            let report = lease::ForeignAccess::changing_folder(lease::Folder::beside(&self.key(), folder));
+            caller.service.table.foreign_access(&report).await?;
+        }
+        changed?.ok_or(Error::Unavailable)
+    }
+
     /// Sets the owners, the mode and the times. It checks all of them before it changes any.
     #[boxed]
     pub async fn set(&self, caller: &mut Caller<'_>, new: NewAttributes) -> Result<()> {
@@ -128,9 +147,7 @@ impl Inode {
             if volume.is_unix() {
                 (change.uid, change.gid, change.mode) = (new.uid, new.gid, new.mode);
             }
-            return self
-                .change_folders(caller, &[link.parent], move || volume.change_special(&changed, &change, new.times()))
-                .await;
+            return self.change_in_folder(caller, link.parent, move || volume.change_special(&changed, &change, new.times())).await;
         }
         let open = self.foreign(caller, AccessMask::WRITE_ATTRIBUTES)?;
         if new.owners() != OwnerChange::default() {

@@ -3,19 +3,17 @@
 use std::sync::Arc;
 
 use identity::Token;
-use lease::{FileId, Folder, ForeignAccess};
-use storage::{Extra, SmbPath, UnixRights};
+use storage::{Case, Extra, Link, NewSpecial, Object, SmbPath, Special, UnixRights};
 use tenure_boxed::boxed;
 
 use super::{FileType, Inode};
 use crate::caller::Caller;
 use crate::create::{Created, PosixOpen, Wanted};
 use crate::error::{Error, Result};
-use crate::names::Retry;
-use crate::notify::Event;
-use crate::repeats::NameEvent;
+use crate::names::{By, Retry};
 use crate::service::Maker;
 use crate::share::Cost;
+use crate::special::SpecialFile;
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions, FileError, Kind, Name};
 
 impl Inode {
@@ -86,32 +84,29 @@ impl Inode {
         caller.audit(&self.share, "create", || self.path_in_share().join(&name), None);
         self.check_writable(&caller.token)?;
         self.share.check_special_kind(&caller.token, kind)?;
-        let (mut found, mut maker, mut retry) = (self.clone(), self.maker(caller), Retry::new());
-        let intent = self.intend_making_if_free(caller, &name).await?;
-        let (made, folders) = loop {
-            let (folder, token, of_request) = (found.clone(), Arc::clone(&caller.token), Arc::clone(&maker));
-            let (name, path, target) = (name.clone(), found.path().join(&name), target.clone());
-            let create = move || {
-                let owners = folder.share.new_special_owners(&token, &folder.check_adding(&token, &name, Kind::File)?)?;
-                let announce = |id| of_request.announce(id, &path);
-                let new = storage::NewSpecial { kind, target, owners, mode: None };
-                folder.share.volume.create_special_announced(&path, &new, storage::Case::Exact, &announce)
-            };
-            match self.change_folders(caller, &[self.id()], create).await {
-                Err(Error::File(FileError::Unavailable)) if maker.wait().await? => {}
-                Err(error) if maker.has_failed_on_stale_path(error) => {
-                    found = found.follow_move(caller, &mut retry).await?;
-                    maker = self.maker(caller);
-                }
-                Err(error) => return self.settle_making(caller, intent, Err(error)),
-                Ok(made) => break made,
+        let mut folder = self.clone();
+        let mut retry = Retry::new();
+        let made = loop {
+            match folder.add_special(caller, &name, SpecialFile { kind, target: target.clone() }).await {
+                Err(Error::File(FileError::PathNotFound)) => folder = folder.follow_move(caller, &mut retry).await?,
+                made => break made?,
             }
         };
-        caller.note_made(made.id())?;
-        caller.note_name(&self.share, NameEvent::Given, &found.path().join(&name).to_string());
-        self.share.changes.tell(&[Event::linked(found.path().join(&name))]);
+        caller.waiter.note_made();
         let share = Arc::clone(&self.share);
-        Ok(caller.run(&self.share, Cost::Long, move || folders.sync().and_then(|()| Inode::of(&share, made)?.recorded())).await?)
+        Ok(caller.run(&self.share, Cost::Long, move || Inode::of(&share, Object::Special(Box::new(made)))?.recorded()).await?)
+    }
+
+    async fn add_special(&self, caller: &mut Caller<'_>, name: &Name, file: SpecialFile) -> Result<Special> {
+        let link = Link { folder: self.id(), path: self.path().join(name) };
+        let name = name.clone();
+        let plan = move |folder: &Inode, token: &Token| {
+            let above = folder.check_adding(token, &name, Kind::File)?;
+            Ok(folder.share.new_special_owners(token, &above)?)
+        };
+        let owners = self.run(caller, Cost::Short, plan).await?;
+        let new = NewSpecial { kind: file.kind, target: file.target, owners, mode: None };
+        self.share.add_special(caller, By::Nfs, link, new, Case::Exact).await
     }
 
     /// Fails unless a user may give this name to an entry. Returns the descriptors of this folder and of those above. It blocks.
@@ -119,23 +114,5 @@ impl Inode {
         self.share.check_new_name(&self.path().join(name))?;
         let folders = self.handle()?.with_above()?;
         if self.share.may_add(token, &folders, kind)? { Ok(folders) } else { Err(FileError::AccessDenied) }
-    }
-
-    /// Changes special files, which no client can cache. Afterwards the table breaks the leases on their folders.
-    pub(super) async fn change_folders<T: Send + 'static>(
-        &self,
-        caller: &mut Caller<'_>,
-        folders: &[FileId],
-        change: impl FnOnce() -> storage::Result<T> + Send + 'static,
-    ) -> Result<T> {
-        caller.check_client_stays()?;
-        let (service, _underway) = (Arc::clone(&caller.service), caller.service.changes.token());
-        let changed = caller.run(&self.share, Cost::Long, move || service.allows().then(change).transpose()).await;
-        if changed.as_ref().is_ok_and(Option::is_some) || matches!(changed, Err(FileError::Io(_))) {
-            for folder in folders {
-                caller.service.table.foreign_access(&ForeignAccess::changing_folder(Folder::beside(&self.key(), *folder))).await?;
-            }
-        }
-        changed?.ok_or(Error::Unavailable)
     }
 }

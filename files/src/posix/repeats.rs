@@ -82,12 +82,15 @@ impl Inode {
     pub async fn is_of_earlier_try(&self, caller: &mut Caller<'_>, (kind, target): (FileType, &[u8])) -> Result<bool> {
         let is_alike = self.file_type() == kind && self.target().unwrap_or_default() == target;
         let Some(request) = caller.waiter.nfs_request().filter(|_| is_alike) else { return Ok(false) };
+        let folder = self.entry.named().link().folder;
+        let stand_in = Intent::id_of_name(folder, &self.path().to_string());
         match caller.service.change_for(request).await? {
-            Some(AskedChange::Done(file)) => return Ok(file == self.id()),
+            // The table knows a new special file only by its name.
+            Some(AskedChange::Done(file)) => return Ok(file == self.id() || file == stand_in),
             Some(AskedChange::InDoubt) if !caller.service.has_expiring_custody(&self.share.config()) => {}
             Some(_) | None => return Ok(false),
         }
-        let (file, folder) = (self.key(), self.entry.named().link().folder);
+        let file = self.key();
         let folder = Folder::beside(&file, folder);
         if caller.service.read_table(move |state| state.custodian_of(folder)).await?.is_some() {
             // A node reports its new files when it returns the folder.

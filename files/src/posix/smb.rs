@@ -4,16 +4,13 @@
 use std::sync::Arc;
 
 use identity::Token;
-use storage::{Case, NewSpecial, Object, Relocation, Special};
+use storage::{Case, Link, NewSpecial, Object, Relocation, Special};
 
 use super::{FileType, Inode};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
-use crate::names::Entry;
-use crate::notify::Event;
+use crate::names::{By, Entry};
 use crate::open::{NewName, Open};
-use crate::repeats::NameEvent;
-use crate::service::Maker;
 use crate::share::{Cost, Share};
 use crate::special::SpecialFile;
 use crate::terms::{AccessMask, FileError, Kind, SmbPath};
@@ -78,22 +75,8 @@ impl Share {
             return Err(Error::Rejected(lease::Rejection::DeletePending));
         }
         // The rights were checked for this folder, so the path must not lead into another by now.
-        let maker = Maker::in_folder(&caller.service, self, None, Some(folder.id()));
-        let (made, folders) = loop {
-            let (volume, path, new, of_request) = (self.volume.clone(), path.clone(), new.clone(), Arc::clone(&maker));
-            let create = move || volume.create_special_announced(&path, &new, case, &|id| of_request.announce(id, &path));
-            match folder.change_folders(caller, &[folder.id()], create).await {
-                Err(Error::File(FileError::Unavailable)) if maker.wait().await? => {}
-                made => break made?,
-            }
-        };
-        let Object::Special(made) = made else { return Err(FileError::Exists.into()) };
-        caller.note_name(self, NameEvent::Given, &path.to_string());
-        self.changes.tell(&[Event::linked(made.path.clone())]);
-        if self.config().continuously_available {
-            caller.run(self, Cost::Long, move || folders.sync()).await?;
-        }
-        Ok(*made)
+        let link = Link { folder: folder.id(), path: path.clone() };
+        self.add_special(caller, By::Smb, link, new, case).await
     }
 
     /// The most that an SMB open of a special file gets. Each change has its own check. It blocks.

@@ -56,7 +56,7 @@ pub(crate) struct Maker {
     has_reached_wrong_folder: AtomicBool,
     /// [`Maker::announce`] has returned true, so the file may exist even if the request has failed.
     may_have_made: AtomicBool,
-    /// The mark of Linux' SMB client, which the file of its exclusive creation gets.
+    /// The mark of the client, which the entry of its exclusive creation gets.
     pub(crate) mark: std::sync::OnceLock<[u8; 16]>,
     /// The entry that an earlier try of that creation has made.
     pub(crate) adopted: std::sync::OnceLock<FileId>,

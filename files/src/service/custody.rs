@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use lease::{
     CUSTODY_SINCE, Command, CustodyCommand, FIRM_CUSTODY_SINCE, FileKey, Folder, FolderStatus, ForeignAccess, Intent, NewName,
-    OpenId, Outcome, RepeatCommand, Seal, SessionId, State, VolumeId,
+    OpenId, Outcome, Seal, SessionId, State, VolumeId,
 };
 use storage::Kind;
 use tenure_sdk::{CallError, Opened};
@@ -197,7 +197,7 @@ impl Service {
             return Ok((delete, until));
         }
         if let Some(removal) = removal {
-            drop(self.table.defer_repeat_command(RepeatCommand::NoteDeletion(removal.into()))?);
+            self.note_deletion(removal)?;
         }
         Ok((self.table.close(session, open).await?, None))
     }

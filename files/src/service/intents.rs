@@ -194,8 +194,8 @@ impl Service {
         futures::future::join_all(told.into_iter().map(tenure_sdk::PendingRequest::finish)).await;
     }
 
-    /// True if the storage has the change. It removes the files that the lost node has not
-    /// finished.
+    /// True if the storage has the change. It removes the lost node's unfinished files and
+    /// folders, and finishes its special files.
     async fn look_at_storage(self: &Arc<Self>, share: &Arc<Share>, doubt: &Doubt) -> Result<bool> {
         let intent = Arc::clone(&doubt.intent);
         if intent.change == NameChange::Create && self.knows_unfinished_files() {
@@ -206,6 +206,9 @@ impl Service {
             return Ok(false);
         }
         let of_share = Arc::clone(share);
+        if let Some(plan) = intent.special {
+            return Ok(share.run(Cost::Long, move || of_share.finish_special(&intent.path, plan)).await?);
+        }
         Ok(!doubt.has_lost_race && share.run(Cost::Long, move || is_done(&of_share, &intent)).await?)
     }
 

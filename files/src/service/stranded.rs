@@ -58,10 +58,11 @@ impl Service {
     pub(crate) async fn read_since_start<T: Send + 'static>(
         &self,
         session: SessionId,
-        read: impl Fn(&State) -> T + Copy + Send + 'static,
+        read: impl Fn(&State) -> T + Clone + Send + 'static,
     ) -> Result<T> {
+        let read_locally = read.clone();
         if let Some(near) = &self.near
-            && let Some((_, Some(found))) = near.read(move |state| state.knows_session(session).then(|| read(state))).await
+            && let Some((_, Some(found))) = near.read(move |state| state.knows_session(session).then(|| read_locally(state))).await
         {
             return Ok(found);
         }

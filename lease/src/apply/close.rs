@@ -51,6 +51,7 @@ impl Step<'_> {
         }
         if asking.is_none() {
             self.leave_free_use(file, &closed);
+            self.remember_overwrite(file, &closed);
         }
         self.unlock_with_last_open(file, &closed);
         let deleted = self.deleted_by_closing(file, &closed);

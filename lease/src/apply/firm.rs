@@ -14,6 +14,7 @@ use crate::limits::{CLIENTS_PER_CUSTODY_MAX, DURABLE_TIMEOUT_MAX};
 use crate::mutation::{FailoverMutation, FirmMutation};
 use crate::outcome::{Outcome, Rejection};
 use crate::state::{Answer, Firm, HoldId, State, folder_of};
+use crate::vocabulary::OPTION_MAY_BE_REPEATED;
 
 impl State {
     /// The request after which a server could answer this open early. None if the server needs no
@@ -60,13 +61,14 @@ impl State {
         grant.sealer.is_some() && self.strands_opens(server) && !is_named
     }
 
-    /// True if Linux opens the file to rename or remove it, and the folder's custody does not name
-    /// that client.
+    /// True if Linux or a Mac opens the file to rename or remove it, and the folder's custody does
+    /// not name that client.
     fn has_to_name_repeater(&self, grant: &EarlyGrant, server: ServerId) -> bool {
         let firm = self.custody(grant.folder).and_then(|custody| custody.firm.as_ref());
         let is_named = firm.is_some_and(|firm| firm.repeat_guard.clients.contains(&grant.client));
         let takes_name = grant.open.access.0 & Access::DELETE != 0 && !grant.open.created;
-        takes_name && self.keeps_for_linux(grant.open.options) && self.strands_opens(server) && !is_named
+        let may_repeat = self.keeps_for_linux(grant.open.options) || grant.open.options & OPTION_MAY_BE_REPEATED != 0;
+        takes_name && may_repeat && self.strands_opens(server) && !is_named
     }
 
     /// Adapts a grant to firm custody. None if the open could break a lease on its folder, or if it

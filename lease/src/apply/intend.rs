@@ -71,6 +71,7 @@ impl Step<'_> {
         if intent.file.stream.is_some()
             || self.state.rule_level() < intent.rule_level()
             || intent.key.is_some() && intent.only_announces()
+            || intent.special.is_some() && !matches!(intent.change, NameChange::Link(_))
             || !intent.through.map_or(Ok(true), is_its_open)?
         {
             return Err(Rejection::InvalidParameter);
@@ -85,6 +86,11 @@ impl Step<'_> {
         }
         if self.state.is_quarantined(|| Scope::of_intent(intent)) {
             return Err(Wait::default());
+        }
+        if intent.special.is_some() && self.state.special_intent_at(intent).is_some() {
+            // The server has to look the name up again. If it were lost after a wait, the other
+            // server's file could count as its own.
+            return Ok(Err(Rejection::SharingViolation));
         }
         if let Some(number) = self.state.intent_before(intent) {
             return Err(Wait::for_intent(number));

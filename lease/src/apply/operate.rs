@@ -25,7 +25,9 @@ impl Step<'_> {
         {
             return Some(Err(Rejection::LimitReached(Limit::NameBytes)));
         }
-        self.use_open(&file, open);
+        if !self.state.may_be_own_truncation(&file, open, operation) {
+            self.use_open(&file, open);
+        }
         match self.attempt_operation(id, &file, open, operation, false) {
             Ok(answer) => Some(answer),
             Err(behind) => {

@@ -64,13 +64,13 @@ impl Step<'_> {
     /// Notes a new file or folder for the repeat guard. That happens before the open
     /// waits for anything, because the entry is on the storage already.
     pub(super) fn note_new_entry(&mut self, id: RequestId, open: &Open, client: ClientGuid) {
-        let Some(parent) = open.parent.filter(|_| open.file.stream.is_none()) else { return };
+        let (Some(parent), None) = (open.parent, &open.file.stream) else { return };
         let folder = Folder::beside(&open.file, parent);
         self.state.end_guard_of(id, folder, client);
         self.state.note_given_name(id, folder, open.file.file, &open.name);
     }
 
-    /// Notes the report of a special file, which names only its folder.
+    /// Notes the report of an entry that the table does not know, which names only its folder.
     pub(super) fn note_unnamed_entry(&mut self, id: RequestId, access: &ForeignAccess) {
         let folder = Folder::beside(&access.file, access.parent.unwrap_or_default());
         if *access == ForeignAccess::changing_folder(folder) {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::Step;
+use crate::custody::Folder;
 use crate::id::{FileId, FileKey, OpenId, RequestId, Sequence, ServerId};
 use crate::intent::{Intent, NameChange, NewName, Settlement};
 use crate::limits::{CHANGE_KEPT, INTENT_AWAITED, LONG_TIMEOUT_MAX, path_bytes_max};
@@ -59,6 +60,9 @@ impl Step<'_> {
         if done && !intent.only_announces() {
             self.state.meta_mut().name_changes += 1;
             self.state.note_names_of(&intent);
+        }
+        if done && matches!(intent.change, NameChange::Remove | NameChange::Rename(_)) {
+            self.state.note_removed_name(request, Folder::beside(&intent.file, intent.folder), &intent.path);
         }
         if let (NameChange::Rename(name), true) = (&intent.change, done) {
             self.renamed(&intent, name);
@@ -122,6 +126,7 @@ impl Step<'_> {
         let uses_intents = self.state.server(by).is_some_and(|server| server.uses_intents);
         if let Some((folder, path)) = folder.zip(self.state.name_of(file)).filter(|_| uses_intents && file.stream.is_none()) {
             let intent = Intent::new(file.clone(), Arc::clone(path), folder, NameChange::Remove);
+            self.state.note_removed_name(None, Folder::beside(file, folder), &intent.path);
             self.keep_intent(None, Arc::new(intent), Phase::Young(self.state.now().after(INTENT_AWAITED)));
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use prost::Message;
 
-use super::{Intent, IntentCommand, NameChange, NewName, RepeatCommand, RequestKey, Settlement};
+use super::{Intent, IntentCommand, NameChange, NewName, PlannedSpecial, RepeatCommand, RequestKey, Settlement};
 use crate::id::{ClientGuid, FileId, FileKey, NfsClient, OpenId, Sequence, SessionId, VolumeId};
 use crate::nfs::NfsRequest;
 
@@ -33,6 +33,20 @@ pub(crate) struct IntentRecord {
     asked_by: Option<RequestRecord>,
     #[prost(message, optional, tag = "11")]
     key: Option<KeyRecord>,
+    #[prost(message, optional, tag = "12")]
+    special: Option<SpecialRecord>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+struct SpecialRecord {
+    #[prost(fixed64, tag = "1")]
+    fingerprint: u64,
+    #[prost(uint32, optional, tag = "2")]
+    uid: Option<u32>,
+    #[prost(uint32, optional, tag = "3")]
+    gid: Option<u32>,
+    #[prost(uint32, optional, tag = "4")]
+    mode: Option<u32>,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -107,6 +121,17 @@ impl OpenRecord {
     }
 }
 
+impl SpecialRecord {
+    fn new(PlannedSpecial { fingerprint, owners, mode }: PlannedSpecial) -> SpecialRecord {
+        let (uid, gid) = owners.unzip();
+        SpecialRecord { fingerprint, uid, gid, mode }
+    }
+
+    fn into_plan(self) -> PlannedSpecial {
+        PlannedSpecial { fingerprint: self.fingerprint, owners: self.uid.zip(self.gid), mode: self.mode }
+    }
+}
+
 impl KeyRecord {
     fn new(RequestKey { client, hash, slot, session }: RequestKey) -> KeyRecord {
         KeyRecord { client: client.to_bytes().to_vec(), hash, slot, session: session.map(SessionId::get) }
@@ -125,7 +150,8 @@ impl KeyRecord {
 
 impl IntentRecord {
     pub(crate) fn new(intent: &Intent) -> IntentRecord {
-        let Intent { file: FileKey { volume, file, stream }, is_folder, path, folder, through, change, asked_by, key } = intent;
+        let Intent { file: FileKey { volume, file, stream }, is_folder, path, folder, through, change, asked_by, key, special } =
+            intent;
         let bytes = |id: &FileId| id.to_bytes().to_vec();
         IntentRecord {
             change: match change {
@@ -143,6 +169,7 @@ impl IntentRecord {
             folder: bytes(folder),
             through: through.map(OpenRecord::new),
             key: key.map(KeyRecord::new),
+            special: special.map(SpecialRecord::new),
             asked_by: asked_by.map(|NfsRequest { client, hash }| RequestRecord { client: client.to_bytes().to_vec(), hash }),
             new_name: intent.new_name().map(|NewName { path, folder, replaces }| NewNameRecord {
                 path: path.to_string(),
@@ -154,7 +181,8 @@ impl IntentRecord {
 
     /// None if no version has written this record.
     pub(crate) fn into_intent(self) -> Option<Intent> {
-        let IntentRecord { change, volume, file, stream, path, folder, through, new_name, is_folder, asked_by, key } = self;
+        let IntentRecord { change, volume, file, stream, path, folder, through, new_name, is_folder, asked_by, key, special } =
+            self;
         let name = |NewNameRecord { path, folder, replaces }| {
             let replaces = replaces.map_or(Some(None), |id| id_from(id).map(Some))?;
             Some(NewName { path: path.into(), folder: id_from(folder)?, replaces })
@@ -177,7 +205,8 @@ impl IntentRecord {
             None => None,
         };
         let through = through.map(OpenRecord::ids);
-        Some(Intent { file, is_folder, path: path.into(), folder: id_from(folder)?, through, change, asked_by, key })
+        let special = special.map(SpecialRecord::into_plan);
+        Some(Intent { file, is_folder, path: path.into(), folder: id_from(folder)?, through, change, asked_by, key, special })
     }
 }
 

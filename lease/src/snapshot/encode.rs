@@ -232,6 +232,7 @@ fn firm_custody(part: Firm) -> wire::Firm {
         has_rivals,
         guarded_clients: guids(repeat_guard.clients),
         given_names: repeat_guard.given_names,
+        removed_names: repeat_guard.removed_names,
     }
 }
 

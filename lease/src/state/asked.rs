@@ -35,10 +35,10 @@ impl State {
         })
     }
 
-    /// True while a server carries this request out.
+    /// True while a server carries this request out, or has yet to finish it for a lost server.
     #[doc(hidden)]
     pub fn is_under_way(&self, request: NfsRequest) -> bool {
-        self.intents_of_request(request).any(|(_, granted)| granted.stands())
+        self.intents_of_request(request).any(|(_, granted)| granted.stands() || granted.holds_in_doubt())
     }
 
     /// True if this node has applied every log entry since the request's newest intent. Only then

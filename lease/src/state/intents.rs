@@ -34,8 +34,8 @@ pub(crate) enum Phase {
     Young(LogTime),
     /// It stands. Such an open gets no lease, since the storage may hang for long.
     Standing,
-    /// No server knows whether the storage has the change. Only an intent with a key still holds
-    /// its files. The table forgets it at this time.
+    /// No server knows whether the storage has the change. Only some intents
+    /// [still hold](Intent::holds_until_decided) their files. The table forgets it at this time.
     InDoubt(LogTime),
     /// The storage has the change, and its client may yet repeat the request. The table forgets it
     /// at this time.
@@ -66,9 +66,11 @@ pub(crate) enum Role {
     Keyed,
     /// The intent's request came in this slot.
     InSlot,
-    /// The intent has a key and holds its files, on the volume with this key. No folder above those
-    /// files is renamed.
+    /// The intent holds its files until it is decided, on the volume with this key. No folder above
+    /// those files is renamed.
     FixingPaths,
+    /// The intent makes a special file, and this is the stand-in for its name.
+    Naming,
 }
 
 /// The state of a lost server that was making files.
@@ -130,10 +132,9 @@ impl Granted {
         !self.stands() && !self.is_only_kept()
     }
 
-    /// True if the intent is in doubt, and keeps other clients from its files. A look at the
-    /// storage then proves the outcome, because no other request can have changed those names.
-    fn holds_in_doubt(&self) -> bool {
-        self.is_doubted() && self.intent.key.is_some()
+    /// True if the intent is in doubt, and keeps other clients from its files.
+    pub(super) fn holds_in_doubt(&self) -> bool {
+        self.is_doubted() && self.intent.holds_until_decided()
     }
 
     fn deadline(&self) -> Option<LogTime> {
@@ -169,7 +170,8 @@ impl Granted {
             roles.extend(files.flat_map(|file| [Role::Held, Role::Unpromised].map(|role| (file.behind(), role))));
             let names = self.intent.folders().chain([file.file]).map(|id| Subject::names(Folder::beside(file, id)));
             roles.extend(names.map(|subject| (subject.file_key().behind(), Role::Unpromised)));
-            roles.extend(self.intent.key.map(|_| (hash_of_volume(file), Role::FixingPaths)));
+            roles.extend(self.intent.holds_until_decided().then(|| (hash_of_volume(file), Role::FixingPaths)));
+            roles.extend(self.intent.special.is_some().then(|| (file.behind(), Role::Naming)));
             let moves_paths = self.intent.is_folder && matches!(change, NameChange::Rename(_));
             roles.extend(moves_paths.then(|| (hash_of_volume(file), Role::MovingPaths)));
         }
@@ -345,7 +347,13 @@ impl State {
         let replaced = intent.new_name().and_then(|name| name.replaces);
         let mut ids = [intent.file.file, intent.folder].into_iter().chain(replaced).chain(intent.folders());
         let holder = ids.find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::Held).next());
+        let holder = holder.or_else(|| self.special_intent_at(intent));
         holder.or_else(|| self.keyed_intent_below(intent)).map(|(number, _)| number)
+    }
+
+    /// An undecided intent that makes a special file under one of this intent's names.
+    pub(crate) fn special_intent_at(&self, intent: &Intent) -> Option<(u64, &Granted)> {
+        intent.ids_of_names().find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::Naming).next())
     }
 
     /// An undecided change below the folder that this intent renames. If its server is lost,

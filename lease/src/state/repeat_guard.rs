@@ -1,18 +1,19 @@
 //! Guards a rename or a removal that a custodian may have answered early (docs/repeats.md).
 //!
 //! The table never hears of such a change if the custodian is lost. So it notes which clients may
-//! have asked for one, and which names others have given since. The first change of such a client
+//! have asked for one, and which names others have changed since. The first change of such a client
 //! leaves those names alone, because it may be a repeat that was meant for an earlier file.
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::{Custody, State};
+use super::{Custody, Firm, Role, State};
 use crate::case::fold;
 use crate::custody::Folder;
 use crate::id::{ClientGuid, FileId, RequestId, ServerId, VolumeId};
+use crate::levels::REQUEST_KEYS_SINCE;
 
-/// The most given names that the table notes for one folder. Beyond it, every name counts as given.
-const GIVEN_NAMES_MAX: usize = 2048;
+/// The most names in one of a guard's lists. Beyond it, every name counts as listed.
+const NAMES_MAX: usize = 2048;
 
 /// The part of a firm custody that guards the repeats of early changes (rule level 27).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -22,6 +23,20 @@ pub(crate) struct RepeatGuard {
     pub(crate) clients: Vec<ClientGuid>,
     /// The names that other servers have given in the folder, sorted. Each is a [`hash_of_entry`].
     pub(crate) given_names: Vec<u64>,
+    /// The names that other servers have removed there, sorted. Each is a [`hash_of_name`].
+    pub(crate) removed_names: Vec<u64>,
+}
+
+fn is_listed(names: &[u64], hash: u64) -> bool {
+    names.len() >= NAMES_MAX || names.binary_search(&hash).is_ok()
+}
+
+fn add_sorted(names: &mut Vec<u64>, hash: u64) {
+    names.insert(names.partition_point(|listed| *listed < hash), hash);
+}
+
+fn hash_of_name(path: &str) -> u64 {
+    hash_of_entry(FileId::default(), path)
 }
 
 /// The hash covers only the last part of the path, because a folder above can be renamed.
@@ -52,36 +67,67 @@ impl State {
     #[doc(hidden)]
     pub fn was_given_by_other_server(&self, folder: Folder, file: FileId, path: &str) -> bool {
         let Some(guard) = self.custody_record(folder).and_then(Custody::repeat_guard) else { return false };
-        guard.given_names.len() >= GIVEN_NAMES_MAX || guard.given_names.binary_search(&hash_of_entry(file, path)).is_ok()
+        is_listed(&guard.given_names, hash_of_entry(file, path))
     }
 
-    /// True if another server than the folder's custodian has given any name there. That is all
-    /// that the table knows of a special file that an SMB client has made.
+    /// True if another server than the folder's custodian has removed this path. None while an
+    /// intent may be removing it.
+    #[doc(hidden)]
+    pub fn was_removed_by_other_server(&self, folder: Folder, path: &str) -> Option<bool> {
+        let hash = hash_of_name(path);
+        let guard = self.custody_record(folder).and_then(Custody::repeat_guard);
+        if guard.is_some_and(|guard| is_listed(&guard.removed_names, hash)) {
+            return Some(true);
+        }
+        let mut changes = self.intents_with(folder.key().behind(), Role::Changing);
+        let is_undecided =
+            changes.any(|(_, granted)| granted.intent.folder == folder.id && hash_of_name(&granted.intent.path) == hash);
+        (!is_undecided).then_some(false)
+    }
+
+    /// True if the folder's custodian may have granted durable opens to this client early.
+    pub(crate) fn may_have_early_opens_of(&self, folder: Folder, client: ClientGuid) -> bool {
+        self.custody_record(folder).and_then(|custody| custody.firm.as_ref()).is_some_and(|firm| firm.clients.contains(&client))
+    }
+
+    /// True if another server than the folder's custodian has given any name there. The table
+    /// does not learn the id of a new special file.
     #[doc(hidden)]
     pub fn has_names_of_other_servers(&self, folder: Folder) -> bool {
         self.custody_record(folder).and_then(Custody::repeat_guard).is_some_and(|guard| !guard.given_names.is_empty())
     }
 
-    fn guard_unless_custodian(&self, request: RequestId, folder: Folder) -> Option<&RepeatGuard> {
-        self.custody_record(folder).filter(|custody| !custody.is_of(request))?.repeat_guard()
+    /// The folder's firm custody, unless the request comes from its custodian.
+    fn firm_of_other_server(&self, request: RequestId, folder: Folder) -> Option<&Firm> {
+        self.custody_record(folder).filter(|custody| !custody.is_of(request))?.firm.as_ref()
     }
 
     /// Notes that a request gives a file a name in a folder.
     pub(crate) fn note_given_name(&mut self, request: RequestId, folder: Folder, file: FileId, path: &str) {
-        let Some(guard) = self.guard_unless_custodian(request, folder) else { return };
-        if guard.clients.is_empty() || guard.given_names.len() >= GIVEN_NAMES_MAX {
-            return;
-        }
+        let Some(firm) = self.firm_of_other_server(request, folder) else { return };
+        let may_be_asked =
+            self.rule_level() >= REQUEST_KEYS_SINCE && !(firm.repeat_guard.clients.is_empty() && firm.clients.is_empty());
         let hash = hash_of_entry(file, path);
-        if let Err(place) = guard.given_names.binary_search(&hash) {
-            self.edit_firm(folder, |firm| firm.repeat_guard.given_names.insert(place, hash));
+        if may_be_asked && !is_listed(&firm.repeat_guard.given_names, hash) {
+            self.edit_firm(folder, |firm| add_sorted(&mut firm.repeat_guard.given_names, hash));
         }
     }
 
-    /// Ends the guard of a client that changes a name in a folder. Linux sends one change at a time
-    /// for a folder, so it will repeat no earlier one.
+    /// Notes that a name has gone from a folder. Without a `request`, the table has ordered that.
+    pub(crate) fn note_removed_name(&mut self, request: Option<RequestId>, folder: Folder, path: &str) {
+        let Some(custody) = self.custody_record(folder) else { return };
+        let Some(guard) = custody.repeat_guard() else { return };
+        let is_by_custodian = request.map_or_else(|| self.is_current(custody.server, custody.incarnation), |id| custody.is_of(id));
+        let hash = hash_of_name(path);
+        if !is_by_custodian && !guard.clients.is_empty() && !is_listed(&guard.removed_names, hash) {
+            self.edit_firm(folder, |firm| add_sorted(&mut firm.repeat_guard.removed_names, hash));
+        }
+    }
+
+    /// Ends the guard of a client that changes a name in a folder. Linux and macOS send one change
+    /// at a time for a folder, so the client will repeat no earlier one.
     pub(crate) fn end_guard_of(&mut self, request: RequestId, folder: Folder, client: ClientGuid) {
-        if self.guard_unless_custodian(request, folder).is_some_and(|guard| guard.clients.contains(&client)) {
+        if self.firm_of_other_server(request, folder).is_some_and(|firm| firm.repeat_guard.clients.contains(&client)) {
             self.edit_firm(folder, |firm| firm.repeat_guard.clients.retain(|guarded| *guarded != client));
         }
     }

@@ -7,7 +7,7 @@ use super::repeats::of_smb;
 use super::world::{World, client, file};
 use crate::{
     Access, Action, Command, EarlierTry, FailoverCommand, Folder, OPTION_MAY_BE_ABANDONED, Open, REQUEST_KEYS_SINCE, RepeatCommand,
-    ServerId, SessionId,
+    ServerId, SessionId, Settlement,
 };
 
 fn folder() -> Folder {
@@ -56,6 +56,7 @@ fn a_custodian_names_each_client_before_its_first_early_change() {
     let second = world.session(1, 2, 2);
     assert!(world.state.early_grant(&for_rename(second)).is_none());
     assert!(world.state.early_grant(&Open { options: 0, ..for_rename(second) }).is_some());
+    assert!(world.state.early_grant(&Open { options: crate::OPTION_MAY_BE_REPEATED, ..for_rename(second) }).is_none());
     assert!(world.guards(1, 2) && !world.guards(2, 2));
     // The custodian knows its own changes.
     assert!(!world.guards(1, 1));
@@ -77,6 +78,20 @@ fn only_a_name_that_was_given_since_counts() {
     assert!(!world.is_new_at(3, &moved.path));
     assert!(!world.is_new_at(2, &entry(rival, 2).name));
     assert!(!world.is_new_at(1, &entry(rival, 1).name));
+}
+
+#[test]
+fn a_name_counts_as_removed_by_another_server_once_its_intent_is_done() {
+    for settlement in [Settlement::Done, Settlement::NotDone] {
+        let (mut world, _) = World::with_custodian();
+        world.lose_custodian();
+        let intent = world.standing(2, rename(1, None));
+        assert_eq!(world.state.was_removed_by_other_server(folder(), "d\\1"), None);
+        world.settle(2, intent, settlement);
+        world.check_snapshot();
+        assert_eq!(world.state.was_removed_by_other_server(folder(), "d\\1"), Some(settlement == Settlement::Done));
+        assert_eq!(world.state.was_removed_by_other_server(folder(), "d\\2"), Some(false));
+    }
 }
 
 #[test]

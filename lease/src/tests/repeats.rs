@@ -6,8 +6,8 @@ use super::intents::{answers, entry, is_parked, rename};
 use super::snapshot::records;
 use super::world::{World, client, file};
 use crate::{
-    Access, Command, EarlierTry, FileId, Intent, IntentCommand, NameChange, Open, Outcome, REQUEST_KEYS_SINCE, Rejection,
-    RepeatCommand, RequestKey, SessionId, Settlement, State,
+    Access, Command, EarlierTry, FileId, Intent, IntentCommand, NameChange, Open, Outcome, PlannedSpecial, REQUEST_KEYS_SINCE,
+    Rejection, RepeatCommand, RequestKey, SessionId, Settlement, State,
 };
 
 const OF_NFS: RequestKey = RequestKey { client: crate::ClientGuid::from_u128(1), hash: 7, slot: 1, session: None };
@@ -104,6 +104,25 @@ fn the_rename_of_a_folder_waits_for_an_undecided_change_below_it() {
     assert!(answers(&world.act(2, IntentCommand::Resolve { number, done: true }).1).contains(&Ok(Outcome::Clear)));
 }
 
+fn special_file(path: &str) -> Intent {
+    let plan = PlannedSpecial { fingerprint: 9, owners: Some((0, 1001)), mode: Some(0o640) };
+    Intent::make_special(file(100).into(), path.into(), Some(plan))
+}
+
+#[test]
+fn the_name_of_a_new_special_file_is_held_until_a_node_has_looked() {
+    let mut world = World::under(REQUEST_KEYS_SINCE);
+    let intent = world.standing(1, special_file("d\\new"));
+    world.settle(1, intent, Settlement::Unknown);
+    world.check_snapshot();
+    assert_eq!(answers(&world.intend(2, special_file("d\\NEW")).1), [Err(Rejection::SharingViolation)]);
+    assert_eq!(answers(&world.intend(2, special_file("d\\other")).1), [Ok(Outcome::Clear)]);
+    assert!(is_parked(&world.intend(2, rename(1, None)).1));
+    let (number, doubted) = world.state.doubts().next().unwrap();
+    assert_eq!(**doubted, special_file("d\\new"));
+    assert!(answers(&world.act(2, IntentCommand::Resolve { number, done: false }).1).contains(&Ok(Outcome::Clear)));
+}
+
 #[test]
 fn a_deletion_by_a_mark_is_done_only_if_its_open_was_granted() {
     for is_granted in [false, true] {
@@ -133,7 +152,9 @@ fn each_command_is_read_as_it_was_written() {
         RepeatCommand::Take(OF_NFS),
         RepeatCommand::Forget { slot: 0 },
     ];
-    for command in commands.map(IntentCommand::Repeat).into_iter().chain([IntentCommand::Intend(intent)]) {
+    for command in
+        commands.map(IntentCommand::Repeat).into_iter().chain([intent, special_file("d\\new").into()].map(IntentCommand::Intend))
+    {
         assert_eq!(IntentCommand::from_bytes(&command.to_bytes()), Some(command));
     }
 }

@@ -20,6 +20,23 @@ pub(super) async fn change_of(caller: &mut Caller<'_>, folder: &Inode) -> Result
     Ok(change(folder.attributes(caller).await.map_err(stale)?.stat.changed))
 }
 
+/// The mode with which a new entry is made. If an ACL follows, nobody but the owner may use the entry
+/// before that.
+pub(super) async fn initial_mode(
+    caller: &mut Caller<'_>,
+    folder: &Inode,
+    new: FileType,
+    mode: Option<u32>,
+    attributes: &Fattr,
+) -> Result<Option<u32>> {
+    let mode = folder.mode_for_new(caller, new, mode, attributes.umask()).await?;
+    if attributes.acl()?.is_none() {
+        return Ok(mode);
+    }
+    let usual = if new == FileType::Folder { 0o700 } else { 0o600 };
+    Ok(Some(mode.unwrap_or(usual) & !0o077))
+}
+
 /// The status for a name that a client could not remove or rename.
 async fn refusal(caller: &mut Caller<'_>, folder: &Inode, name: &Name, status: Status) -> Result<Status> {
     let is_snapshot_list = status == Status::NOENT && folder.snapshot_list(caller, name).await?.is_some();
@@ -70,7 +87,7 @@ impl Compound {
         Status::NAMETOOLONG.when(target.len() > TARGET_BYTES_MAX)?;
         Status::INVAL.when(kind == Some(SpecialKind::Symlink) && target.is_empty() || target.contains(&0))?;
         let wanted = (kind.map_or(FileType::Folder, FileType::Special), target);
-        let initial_mode = folder.mode_for_new(caller, wanted.0, new.mode, attributes.umask()).await?;
+        let initial_mode = initial_mode(caller, &folder, wanted.0, new.mode, attributes).await?;
         let made = match (self.made_before(caller, &folder, &name, wanted).await?, kind) {
             (Some(made), _) => made.record(caller).await?,
             (None, None) => folder.make_folder(caller, name, initial_mode).await?,

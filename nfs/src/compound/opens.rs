@@ -8,7 +8,7 @@ use lease::{ByteRange, Rejection};
 
 use super::Compound;
 use super::data::{set_acl, to_set};
-use super::names::change_of;
+use super::names::{change_of, initial_mode};
 use super::places::{name_of, regular};
 use crate::attributes::{SIZE, fresh_change};
 use crate::client::Client;
@@ -110,7 +110,7 @@ impl Compound {
                 (None, None) => return Err(folder.snapshot_list(caller, &name).await?.map_or(Status::NOENT, |_| Status::ISDIR)),
                 (found, Some(how)) => {
                     before = Some(change_of(caller, &folder).await?);
-                    let initial_mode = folder.mode_for_new(caller, FileType::File, new.mode, how.attributes.umask()).await?;
+                    let initial_mode = initial_mode(caller, &folder, FileType::File, new.mode, &how.attributes).await?;
                     let made = Box::pin(self.make(caller, (&folder, &name, found), (asked, how), initial_mode)).await?;
                     created = Some((made.1, made.2));
                     made.0

@@ -17,6 +17,7 @@ use crate::limits::Refusal;
 use crate::open::Open;
 use crate::request::Context;
 use crate::wire::apple::ServerQuery;
+use crate::wire::create::CreateDisposition::{Overwrite, OverwriteIf, Supersede};
 use crate::wire::create::CreateRequest;
 use crate::wire::create::contexts::RawContext;
 use crate::wire::negotiate::Dialect;
@@ -38,7 +39,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         }
         Err(Refused::DoneBefore) => answer_as_done(context, out),
         Err(Refused::With(status)) => {
-            if !context.may_be_repeat() || !Box::pin(repeats::has_removed_name(context, message, status)).await? {
+            if !context.may_be_repeat_without_key() || !Box::pin(repeats::has_removed_name(context, message, status)).await? {
                 return Err(status);
             }
             answer_as_done(context, out);
@@ -84,6 +85,10 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         }
         None => None,
     };
+    let may_be_replayed_overwrite = request.contexts.durable_v2.is_some()
+        && !context.connection.has_negotiated_posix()
+        && matches!(request.disposition, Some(Supersede | Overwrite | OverwriteIf));
+    let _running = may_be_replayed_overwrite.then_some(context.session()?).map(|session| session.running_creates.begin_overwrite());
     let again = match reconnect::wanted(context, &request)? {
         None if context.is_of_returned_client() => Box::pin(reconnect::wanted_by_old_guid(context, &request)).await?,
         again => again,
@@ -104,7 +109,8 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
     if let Some(loan) = &mut loan {
         loan.open = None;
     }
-    let open = Open::new(Arc::clone(&created.open), tree.id, context.header.channel_sequence());
+    let mut open = Open::new(Arc::clone(&created.open), tree.id, context.header.channel_sequence());
+    open.is_replayable_overwrite = may_be_replayed_overwrite && created.action != CreateAction::Created;
     if let Err(status) = context.session()?.add_open(Arc::new(open)) {
         // The session or the tree connect has ended meanwhile.
         if status == NtStatus::USER_SESSION_DELETED && created.open.is_kept() {

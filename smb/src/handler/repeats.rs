@@ -1,4 +1,4 @@
-//! Answers a deletion, a rename or a link that Linux repeats after a failover (docs/repeats.md).
+//! Answers a deletion, a rename or a link that Linux or a Mac repeats after a failover (docs/repeats.md).
 
 use std::sync::Arc;
 
@@ -14,8 +14,8 @@ use crate::wire::info::{FileClass, InfoType};
 use crate::wire::set_info::{SetInfoRequest, SetInfoResponse};
 use crate::wire::{Command, NtStatus};
 
-/// Runs before a CREATE of Linux. True if an earlier try has made the change that its compound asks
-/// for.
+/// Runs before a CREATE of a client whose requests get keys. True if an earlier try has made the
+/// change that its compound asks for.
 pub(super) async fn was_done_before(
     context: &mut Context,
     share: &Arc<Share>,
@@ -34,7 +34,7 @@ pub(super) async fn was_done_before(
     }
 }
 
-/// Runs after a CREATE of Linux has made an entry. A failure must not cost the client its open.
+/// Runs after such a CREATE has made an entry. A failure must not cost the client its open.
 pub(super) async fn note_created(context: &mut Context, share: &Share, request: &CreateRequest<'_>) {
     if let Ok(path) = names::path_for(&request.name, context.posix)
         && let Err(status) = context.forget_inherited_record(share, &path).await

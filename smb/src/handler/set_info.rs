@@ -41,7 +41,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         InfoType::File => {
             let session = Arc::clone(context.session()?);
             let set = file(&mut context.caller()?, &session, &open, request.class, request.data).await;
-            let may_be_done = set == Err(NtStatus::OBJECT_NAME_COLLISION) && context.may_be_repeat();
+            let may_be_done = set == Err(NtStatus::OBJECT_NAME_COLLISION) && context.may_be_repeat_without_key();
             if !may_be_done || !Box::pin(repeats::has_linked(context, open.path(), &request)).await? {
                 set?;
             }

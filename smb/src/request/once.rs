@@ -1,13 +1,13 @@
-//! Gives Linux' renames, links and removals their keys, and ends the records of earlier ones
-//! (docs/repeats.md).
+//! Gives the renames, links, removals and special files of Linux and macOS their keys, and ends the
+//! records of earlier ones (docs/repeats.md).
 //!
-//! Linux locks a folder while it changes a name there. So a request is a repeat if it is the first
+//! Both lock a folder while they change a name there. So a request is a repeat if it is the first
 //! change in its folder after a reconnect, and equals the last one before.
 
 use std::sync::Arc;
 
 use files::budget::{Charged, Kept};
-use files::{RepeatedChange, Share, SmbPath};
+use files::{RepeatedChange, Share, SmbPath, SpecialFile, Waiter as _};
 use lease::RequestKey;
 use tenure_sdk::PendingCall;
 use tokio_util::sync::DropGuard;
@@ -36,7 +36,7 @@ pub(super) struct Records {
 impl Context {
     /// True if the client's changes of names get keys.
     pub(crate) fn has_request_keys(&self) -> bool {
-        self.connection.has_negotiated_posix() && self.life.service.has_request_keys()
+        self.repeating_client().is_some() && self.life.service.has_request_keys()
     }
 
     /// Begins the change that this compound asks for. True if an earlier try has made it.
@@ -48,11 +48,7 @@ impl Context {
             RepeatedChange::Link(old, new) => ("link", vec![new, old]),
         };
         let slot = self.slot_of(share, paths[0])?;
-        let session = self.session()?;
-        let words = paths.iter().map(ToString::to_string).chain([operation.to_owned()]);
-        let key = RequestKey { client: session.client, hash: hash_of(slot, words), slot, session: Some(session.id) };
-        self.compound.records.memory = self.connection.origin.client.charge_if_room(Kept::Buffer(SLOT_BYTES));
-        self.compound.related.key = self.compound.records.memory.as_ref().map(|_| key);
+        self.give_key(slot, paths.iter().map(ToString::to_string).chain([operation.to_owned()]))?;
         if self.is_of_returned_client() && share.counts_as_done(&mut self.caller()?, change).await.map_err(status)? {
             return Ok(true);
         }
@@ -68,6 +64,25 @@ impl Context {
         Ok(false)
     }
 
+    /// Like [`begin_change`](Context::begin_change), for a new special file.
+    pub(crate) async fn begin_special(&mut self, share: &Arc<Share>, path: &SmbPath, file: &SpecialFile) -> Result<bool, NtStatus> {
+        let slot = self.slot_of(share, path)?;
+        self.give_key(slot, [path.to_string(), file.target.escape_ascii().to_string(), "special".to_owned()])?;
+        if self.is_of_returned_client() && share.was_done_before(&mut self.caller()?).await.map_err(status)? {
+            return Ok(true);
+        }
+        self.forget_inherited_record(share, path).await.map(|()| false)
+    }
+
+    /// Gives the compound the key of a request with these words, if its client has room for a record.
+    fn give_key(&mut self, slot: u64, words: impl IntoIterator<Item = String>) -> Result<(), NtStatus> {
+        let session = self.session()?;
+        let key = RequestKey { client: session.client, hash: hash_of(slot, words), slot, session: Some(session.id) };
+        self.compound.records.memory = self.connection.origin.client.charge_if_room(Kept::Buffer(SLOT_BYTES));
+        self.compound.related.key = self.compound.records.memory.is_some().then_some(key);
+        Ok(())
+    }
+
     /// Ends this session's record in the folder of an entry that the request may make. The end then
     /// shares a log entry with the request.
     pub(crate) fn begin_creation(&mut self, share: &Share, path: &SmbPath) -> Result<(), NtStatus> {
@@ -79,7 +94,12 @@ impl Context {
     /// entry is made, because Linux opens an existing file without the folder's lock.
     pub(crate) async fn forget_inherited_record(&mut self, share: &Share, path: &SmbPath) -> Result<(), NtStatus> {
         let slot = self.slot_of(share, path)?;
-        if self.has_inherited_record(slot).await? { self.end_record(slot) } else { Ok(()) }
+        // The record of a new special file is this request's own.
+        if self.compound.records.recorded_slot != Some(slot) && self.has_inherited_record(slot).await? {
+            self.end_record(slot)
+        } else {
+            Ok(())
+        }
     }
 
     /// Runs before the frame's responses leave. It waits until the table has ended the earlier

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use files::budget::Memory;
-use files::{LinuxClient, Open, Origin, Purpose, Share, TooManyWaiting, Waiter};
+use files::{Open, Origin, Purpose, RepeatingClient, Share, TooManyWaiting, Waiter};
 use lease::OpenId;
 use tokio_util::sync::CancellationToken;
 
@@ -94,9 +94,10 @@ impl Waiter for Context {
         self.posix
     }
 
-    fn linux_client(&self) -> Option<LinuxClient> {
-        let session = self.session.as_ref().filter(|_| self.connection.has_negotiated_posix())?;
-        Some(LinuxClient { guid: session.client, previous: session.previous.get().copied() })
+    fn repeating_client(&self) -> Option<RepeatingClient> {
+        let session = self.session.as_ref()?;
+        let repeats = self.connection.has_negotiated_posix() || self.is_mac() && self.life.service.has_request_keys();
+        repeats.then(|| RepeatingClient { guid: session.client, previous: session.previous.get().copied() })
     }
 
     fn request_key(&self) -> Option<lease::RequestKey> {

@@ -8,14 +8,18 @@ use std::time::Duration;
 
 use lease::CreateGuid;
 use tokio::sync::watch;
+use tokio_util::task::task_tracker::{TaskTracker, TaskTrackerToken};
 
 /// A request waits this long for an earlier one. The time is short, because the earlier request
 /// may wait for a lease break, and the client expects STATUS_FILE_NOT_AVAILABLE meanwhile.
 const WAIT_MAX: Duration = Duration::from_millis(250);
 
-/// The CreateGuids of a session's unfinished CREATE requests.
+/// The unfinished CREATE requests of a session that have a CreateGuid.
 #[derive(Debug, Default)]
-pub(crate) struct RunningCreates(watch::Sender<BTreeSet<CreateGuid>>);
+pub(crate) struct RunningCreates {
+    guids: watch::Sender<BTreeSet<CreateGuid>>,
+    overwrites: TaskTracker,
+}
 
 /// Reserves a CreateGuid until it is dropped.
 #[derive(Debug)]
@@ -27,12 +31,21 @@ pub(crate) struct Reservation {
 impl RunningCreates {
     /// Returns none if any one request keeps the CreateGuid for longer than [`WAIT_MAX`].
     pub(crate) async fn reserve(&self, guid: CreateGuid) -> Option<Reservation> {
-        while !self.0.send_if_modified(|running| running.insert(guid)) {
-            let mut changes = self.0.subscribe();
+        while !self.guids.send_if_modified(|running| running.insert(guid)) {
+            let mut changes = self.guids.subscribe();
             let released = changes.wait_for(|running| !running.contains(&guid));
             Box::pin(tokio::time::timeout(WAIT_MAX, released)).await.ok()?.ok()?;
         }
-        Some(Reservation { running: self.0.clone(), guid })
+        Some(Reservation { running: self.guids.clone(), guid })
+    }
+
+    /// Counts an overwrite as running until the result is dropped.
+    pub(crate) fn begin_overwrite(&self) -> TaskTrackerToken {
+        self.overwrites.token()
+    }
+
+    pub(super) fn has_overwrites(&self) -> bool {
+        !self.overwrites.is_empty()
     }
 }
 

@@ -1,4 +1,4 @@
-//! The changes of names for which the table keeps a record until Linux has the reply
+//! The changes of names for which the table keeps a record until the client has the reply
 //! (docs/repeats.md).
 
 use std::collections::BTreeMap;

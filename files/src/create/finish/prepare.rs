@@ -40,7 +40,9 @@ pub(in crate::create) async fn prepare(
     // milliseconds ago, may go on caching the old data.
     let alone = opened.lease.is_some_and(|lease| lease.state.writes()) || opened.oplock != OplockLevel::None;
     if !alone {
-        return open.make(caller, emptied, begun, prepare).await;
+        let stat = open.make(caller, emptied, begun, prepare).await;
+        open.forget_use();
+        return stat;
     }
     let stat = open.make_alone(caller, emptied, begun, prepare).await;
     open.recall_promises(caller).await.and(stat)

@@ -226,6 +226,10 @@ pub(in crate::create) async fn serve_again(
             if caller.service.table.close(caller.session, id).await == Ok(true) {
                 // The client gets the first error, and the log has a failure of the deletion.
                 caller.service.delete(share, before.file, &before.name).await.unwrap_or_default();
+            } else if error == NotFound
+                && let Some(special) = Box::pin(share.open_in_place_of_placeholder(caller, &before)).await?
+            {
+                return Ok(special);
             }
             return Err(error.into());
         }
@@ -238,6 +242,8 @@ pub(in crate::create) async fn serve_again(
     }
     let mut open = Open::new(id, share, handle, access, options).with_reader(reader);
     (open.lease, open.create_guid, open.seal) = (lease.map(|lease| lease.key), create_guid, seal);
+    let is_new_file = before.action == lease::CreateAction::Created && open.kind() == storage::Kind::File;
+    open.has_marked_file = is_new_file && options.contains(OF_LINUX) && known.0.size == 0;
     open.note_position(before.position);
     caller.hold(&open);
     if durable.is_some() {

@@ -1,19 +1,20 @@
-//! Answers an exclusive creation that Linux' SMB client repeats after a failover (docs/repeats.md).
+//! Answers an exclusive creation that Linux or a Mac repeats after a failover, without a CreateGuid
+//! that the cluster knows (docs/repeats.md).
 //!
-//! Each file and folder that such a request makes gets a mark of its client. Linux refuses a second
-//! creation itself while it knows the name, so a request for a marked entry is a repeat.
+//! Each file and folder that such a request makes gets a mark of its client and session. The client
+//! refuses a second creation itself while it knows the name. So a request for an entry with the mark
+//! of an earlier session is a repeat.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use lease::Operation;
 use storage::Error::Exists;
-use storage::{Extra, Handle, Kind, Stat, Times, UnixChange};
+use storage::{Extra, Handle, Kind};
 use tenure_boxed::boxed;
+use xxhash_rust::xxh3::xxh3_128;
 
 use crate::caller::Caller;
-use crate::create::wanted::OF_LINUX;
-use crate::create::{Created, Wanted, authorize};
+use crate::create::wanted::{MAY_BE_REPEATED, OF_LINUX};
+use crate::create::{Created, Wanted};
 use crate::error::Result;
 use crate::open::Open;
 use crate::repeats::{Changer, NameEvent};
@@ -22,19 +23,34 @@ use crate::share::{Cost, Share};
 use crate::special::SpecialFile;
 use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions};
 
-/// An older entry was not made by the request that a failover has interrupted.
-const MARKED_WITHIN: Duration = Duration::from_secs(300);
-/// An entry without a mark may be another program's, so it has to be younger.
-const UNMARKED_WITHIN: Duration = Duration::from_secs(30);
+/// So many bytes of a mark name the client and the user. The others name the session.
+const CLIENT_BYTES: usize = 8;
 
-fn age(stat: &Stat) -> Duration {
-    stat.created.elapsed().unwrap_or_else(|ahead| ahead.duration())
+fn is_of_same_client(mark: &[u8; 16], found: &[u8]) -> bool {
+    found.starts_with(&mark[..CLIENT_BYTES])
 }
 
 impl Wanted {
     /// True if the entry that this request makes gets the mark of its client.
     pub(in crate::create) fn gets_mark(&self) -> bool {
-        self.options.contains(OF_LINUX) && self.disposition == CreateDisposition::Create && self.path.stream().is_none()
+        let is_exclusive = self.disposition == CreateDisposition::Create && self.path.stream().is_none();
+        is_exclusive && self.options.intersects(OF_LINUX | MAY_BE_REPEATED)
+    }
+}
+
+impl Caller<'_> {
+    /// The value that this request's new entry gets as its `Extra::Maker`, if it gets a mark.
+    pub(in crate::create) fn mark_for(&self, wanted: &Wanted) -> Option<[u8; 16]> {
+        if !wanted.gets_mark() {
+            return None;
+        }
+        let client = self.waiter.repeating_client()?;
+        let mut mark = xxh3_128(&[&client.guid.to_bytes(), self.token.user().as_bytes()].concat()).to_le_bytes();
+        // An older node compares all bytes, and so needs a mark without a session.
+        if self.service.has_request_keys() {
+            mark[CLIENT_BYTES..].copy_from_slice(&self.session.get().to_le_bytes());
+        }
+        Some(mark)
     }
 }
 
@@ -46,33 +62,33 @@ impl Share {
     #[doc(hidden)]
     #[boxed]
     pub async fn open_as_repeat(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Created> {
-        let mark = caller.waiter.linux_client().filter(|_| wanted.gets_mark()).ok_or(Exists)?.mark(&caller.token);
+        let mark = caller.mark_for(&wanted).ok_or(Exists)?;
         let asked = Wanted { path: self.spelled(caller, wanted.path.clone()).await?, ..wanted.clone() };
-        self.await_living_maker(caller, &asked.path, asked.case()).await?;
-        let changer = caller.last_changer(self, NameEvent::Given, &asked.path).await;
+        let marks_have_sessions = caller.service.has_request_keys();
+        if !marks_have_sessions && caller.last_changer(self, NameEvent::Given, &asked.path).await == Changer::ThisSession {
+            return Err(Exists.into());
+        }
         let (share, token, service) = (Arc::clone(self), Arc::clone(&caller.token), Arc::clone(&caller.service));
         let adopt = move || {
             let kind = if asked.options.contains(CreateOptions::DIRECTORY_FILE) { Kind::Directory } else { Kind::File };
             let entry = share.volume.open_for_request(&asked.path, asked.case())?.into_handle();
-            let (stat, found) = (entry.stat()?, entry.extra(Extra::Maker)?);
-            let is_marked = found == mark && changer != Changer::ThisSession && age(&stat) < MARKED_WITHIN;
-            let may_be_unfinished = found.is_empty() && changer == Changer::Unknown && age(&stat) < UNMARKED_WITHIN;
-            let is_unfinished = may_be_unfinished && entry.is_bare()?;
-            let is_empty = if stat.kind == Kind::File { stat.size == 0 } else { !entry.has_entries()? };
-            let is_alike = stat.kind == kind && is_empty && stat.links == 1 && !entry.is_through_symlink();
-            if !is_alike || !(is_marked || is_unfinished) || share.is_read_only_for(&token) || !share.reaches(&entry.path()) {
+            let found = entry.extra(Extra::Maker)?;
+            let is_of_earlier_session = is_of_same_client(&mark, &found) && (found != mark || !marks_have_sessions);
+            if !is_of_earlier_session || !is_untouched(&entry, kind)? {
                 return Err(Exists);
             }
-            let permissions = authorize::permissions_of_new(&share, &token, &asked, (entry.above(), kind))?;
-            service.allows().then_some(()).ok_or(storage::Error::Unavailable)?;
-            // Of two clients that repeat the same creation, only one gets an unfinished entry.
-            entry.change_extra(Extra::Maker, |now| if now == found { Ok(mark.to_vec()) } else { Err(Exists) })?;
-            entry.finish_creation(&permissions)?;
             // A creator gets all rights, so the entry must not have gone to another user meanwhile.
-            share.allowed(&token, &entry, entry.above())?.contains(AccessMask::WRITE_DAC).then(|| entry.id()).ok_or(Exists)
+            let is_owner = share.allowed(&token, &entry, entry.above())?.contains(AccessMask::WRITE_DAC);
+            if !is_owner || share.is_read_only_for(&token) || !share.reaches(&entry.path()) {
+                return Err(Exists);
+            }
+            service.allows().then_some(()).ok_or(storage::Error::Unavailable)?;
+            // With this session's mark, no second request of the session gets the entry.
+            entry.change_extra(Extra::Maker, |now| if now == found { Ok(mark.to_vec()) } else { Err(Exists) })?;
+            Ok(entry.id())
         };
-        let (adopted, maker) = (caller.run(self, Cost::Long, adopt).await, Maker::new(&caller.service, self, None));
-        match adopted {
+        let maker = Maker::new(&caller.service, self, None);
+        match caller.run(self, Cost::Long, adopt).await {
             Ok(id) => {
                 maker.adopted.get_or_init(|| id);
             }
@@ -80,16 +96,19 @@ impl Share {
             Err(storage::Error::NotFound) => {}
             Err(error) => return Err(error.into()),
         }
-        let created = self.open_with(caller, Wanted { replay: true, ..wanted }, Some(maker)).await?;
-        // Other nodes may have cached the entry without its permissions.
-        match created.open.report_foreign(caller, &Operation::SetAttributes).await {
-            Ok(()) => Ok(created),
-            Err(error) => created.open.release(caller).await.and(Err(error)),
-        }
+        self.open_with(caller, Wanted { replay: true, ..wanted }, Some(maker)).await
     }
 
-    /// Opens the special file that an earlier try of this request has made. A special file can have
-    /// no mark, so the other nodes are asked.
+    /// True if a node below rule level 27 may have made this request's special file.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn may_have_made_special(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: &Wanted) -> Result<bool> {
+        let path = self.spelled(caller, wanted.path.clone()).await?;
+        Ok(matches!(caller.last_changer(self, NameEvent::Given, &path).await, Changer::Itself | Changer::Unknown))
+    }
+
+    /// Opens the special file that an earlier try of this request has made. None if its name is free
+    /// again, or has another entry.
     #[doc(hidden)]
     #[boxed]
     pub async fn open_special_as_repeat(
@@ -97,33 +116,19 @@ impl Share {
         caller: &mut Caller<'_>,
         wanted: Wanted,
         file: SpecialFile,
-    ) -> Result<Created> {
+    ) -> Result<Option<Created>> {
         let wanted = wanted.checked(&self.config(), &caller.token)?;
-        let (path, case) = (self.spelled(caller, wanted.path.clone()).await?, wanted.case());
-        let age_max = match caller.last_changer(self, NameEvent::Given, &path).await {
-            Changer::Itself => MARKED_WITHIN,
-            Changer::Unknown => UNMARKED_WITHIN,
-            Changer::ThisSession | Changer::Another => return Err(Exists.into()),
+        let path = self.spelled(caller, wanted.path.clone()).await?;
+        let (share, token, case) = (Arc::clone(self), Arc::clone(&caller.token), wanted.case());
+        let find = move || {
+            // The user must still be allowed to make the file, because its creator gets all rights.
+            share.plan_special(&token, &path, file.clone())?;
+            Ok(share.special_at(&path, case)?.filter(|special| SpecialFile::of(special) == file))
         };
-        let (share, token, text) = (Arc::clone(self), Arc::clone(&caller.token), path.to_string());
-        let adopt = move || {
-            let (mut special, behind) = share.volume.first_special(&path, case)?.ok_or(Exists)?;
-            if behind > 0 || SpecialFile::of(&special) != file || age(&special.stat) > age_max {
-                return Err(Exists);
-            }
-            let (_, new) = share.plan_special(&token, &path, file)?;
-            if let Some(owners) = new.owners.filter(|owners| *owners != special.owners) {
-                // Only a file that still belongs to the node is an unfinished one.
-                (special.owners.0 == rustix::process::geteuid().as_raw()).then_some(()).ok_or(Exists)?;
-                let change = UnixChange { uid: Some(owners.0), gid: Some(owners.1), mode: new.mode, ..UnixChange::default() };
-                share.volume.change_special(&special, &change, Times::default())?;
-                special.owners = owners;
-            }
-            Ok(special)
-        };
-        let special = caller.run(self, Cost::Long, adopt).await?;
-        caller.note_name(self, NameEvent::Given, &text);
-        Ok(Created { action: CreateAction::Created, ..self.grant_special(caller, &wanted, special, AccessMask::FILE_ALL).await? })
+        let Some(special) = caller.run(self, Cost::Long, find).await? else { return Ok(None) };
+        caller.note_name(self, NameEvent::Given, &special.path.to_string());
+        let opened = self.grant_special(caller, &wanted, special, AccessMask::FILE_ALL).await?;
+        Ok(Some(Created { action: CreateAction::Created, ..opened }))
     }
 
     /// Voids the client's mark on an entry whose second creation the node has refused. That
@@ -131,12 +136,11 @@ impl Share {
     #[doc(hidden)]
     #[boxed]
     pub async fn void_mark(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<()> {
-        let Some(linux) = caller.waiter.linux_client().filter(|_| wanted.gets_mark()) else { return Ok(()) };
+        let Some(mark) = caller.mark_for(&wanted) else { return Ok(()) };
         let (volume, case, path) = (self.volume.clone(), wanted.case(), self.spelled(caller, wanted.path).await?);
-        let mark = linux.mark(&caller.token);
         let remove = move || {
             let entry = volume.open_for_request(&path, case)?.into_handle();
-            if entry.extra(Extra::Maker)? == mark { overwrite_mark(&entry) } else { Ok(()) }
+            if is_of_same_client(&mark, &entry.extra(Extra::Maker)?) { overwrite_mark(&entry) } else { Ok(()) }
         };
         match caller.run(self, Cost::Long, remove).await {
             // The entry has gone, or is a special file.
@@ -144,6 +148,13 @@ impl Share {
             removed => Ok(removed?),
         }
     }
+}
+
+/// True if the entry is of this kind, is empty, and has one name.
+fn is_untouched(entry: &Handle, kind: Kind) -> storage::Result<bool> {
+    let stat = entry.stat()?;
+    let is_empty = if stat.kind == Kind::File { stat.size == 0 } else { !entry.has_entries()? };
+    Ok(stat.kind == kind && is_empty && stat.links == 1 && !entry.is_through_symlink())
 }
 
 impl Open {
@@ -159,7 +170,8 @@ impl Open {
     }
 }
 
-/// Replaces a mark by one of no client. An entry without any could be taken for an unfinished one.
+/// Replaces a mark by one of no client. An older node could take an entry without any for an
+/// unfinished one.
 fn overwrite_mark(entry: &Handle) -> storage::Result<()> {
     entry.set_extra(Extra::Maker, &[u8::MAX; 16])
 }

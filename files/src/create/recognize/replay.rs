@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use lease::OplockLevel;
+use lease::{Folder, OplockLevel, Rejection};
 use storage::Error::{Busy, Exhausted, NotDirectory, NotFound, PathNotFound, Unavailable};
 use storage::{Handle, Stat};
 use tenure_sdk::Opened;
@@ -98,19 +98,38 @@ async fn finish_first_request(
     if made && (stat.size > 0 || open.share.is_read_only_for(&caller.token)) {
         return Ok(Some(*stat));
     }
-    // A fence marks the lost node's handles as damaged, and those cannot empty a file.
-    if !made && open.check_earlier_writes(caller).await.is_err() {
-        return Ok(None);
-    }
     if !made && !has_requested_name(caller, wanted, open).await? {
         // An empty file needs no truncation, so the overwrite counts as done before the rename.
         // Starting again would also empty the file that has the name now.
         return Ok((stat.size == 0).then_some(*stat));
     }
+    // A fence marks the lost node's handles as damaged, and those cannot empty a file.
+    if !made && open.check_earlier_writes(caller).await.is_err() {
+        return Ok(None);
+    }
     // A client replays only an unanswered CREATE, so it has not written through this open.
     let stat = prepare(caller, wanted, open, (made, None), grant).await?;
     open.share.changes.tell(&[if made { Event::added(&open.handle) } else { Event::overwritten(&open.handle) }]);
     Ok(stat)
+}
+
+/// Refuses the replay of an overwrite whose first try may have emptied another file. The client has
+/// lost the open of that try, so no answer could give it that file.
+pub(in crate::create) async fn check_first_overwrite(caller: &Caller<'_>, wanted: &Wanted, open: &Open) -> Result<()> {
+    let Some(guid) = wanted.create_guid() else { return Ok(()) };
+    let request = (caller.session, guid);
+    let folder = Folder::beside(&open.key, open.handle.parent());
+    let file = open.key.file;
+    let path = open.handle.path().base().to_string();
+    if !caller.service.read_table(move |state| state.may_have_overwritten_other_file(request, folder, file, &path)).await? {
+        return Ok(());
+    }
+    tracing::warn!(
+        share = open.share.config().name,
+        path = %open.handle.path(),
+        "refused a replayed overwrite: another client has put a new file under this name since the first try"
+    );
+    Err(Error::Rejected(Rejection::SharingViolation))
 }
 
 /// True if the client gets this open of an existing file even if the file has another name by now.

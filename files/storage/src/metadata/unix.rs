@@ -265,8 +265,8 @@ impl Handle {
         self.store_descriptor(change, None)
     }
 
-    /// Gives an unfinished file its permissions. The mode comes last, because it finishes the file.
-    /// The file gets the `plain_mode` if the change has neither a mode nor an ACL.
+    /// Gives an unfinished entry its permissions. The mode comes last, because it finishes the
+    /// entry. The entry gets the `plain_mode` if the change has neither a mode nor an ACL.
     pub(crate) fn finish_with_rights(&self, change: &UnixChange, before: &Statx, plain_mode: u32) -> Result<()> {
         // An ACL sets the mode too, so the owner's entry keeps the rights of an unfinished file.
         let mut for_now = change.clone();
@@ -280,7 +280,8 @@ impl Handle {
             Some((access, _)) => change.mode_to_set().or(access.implied_mode()),
             None => change.mode,
         };
-        let mode = mode.unwrap_or(plain_mode);
+        let kept_setgid = if change.is_exact { 0 } else { inherited_setgid(before) };
+        let mode = mode.map_or(plain_mode, |mode| mode | kept_setgid);
         self.store_descriptor(change, Some(mode))?;
         self.set_mode(mode)
     }
@@ -348,6 +349,11 @@ impl Handle {
         }
         Ok(())
     }
+}
+
+/// The setgid bit that a new folder has got from its parent. Zero for a file.
+pub(crate) fn inherited_setgid(new: &Statx) -> u32 {
+    if identity::file_type(new) == FileType::Directory { u32::from(new.stx_mode) & SETGID } else { 0 }
 }
 
 #[cfg(test)]

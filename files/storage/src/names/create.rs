@@ -15,10 +15,9 @@ use crate::handle::{Handle, Location};
 use crate::metadata::attributes::Attributes;
 use crate::metadata::bundle::{BUNDLED_DESCRIPTOR_BYTES_MAX, Bundle};
 use crate::metadata::extra::Extra;
-use crate::metadata::identity;
 use crate::metadata::record::Record;
 use crate::metadata::stat::{Kind, time_of};
-use crate::metadata::unix::UnixChange;
+use crate::metadata::unix::{UnixChange, inherited_setgid};
 use crate::sys::{AtFlags, Mode, OFlags, fchmod, mkdirat, openat, renameat, unlinkat};
 use crate::volume::Volume;
 
@@ -130,7 +129,7 @@ impl Volume {
         }
         let permissions = permissions(&above)?;
         let asked_mode = permissions.mode & 0o777;
-        let first_mode = if kind == Kind::File && self.knows_unfinished_files() { unfinished_mode(asked_mode) } else { asked_mode };
+        let first_mode = if self.knows_unfinished_files() { unfinished_mode(asked_mode) } else { asked_mode };
         let attempt = || lock.confirm().and_then(|()| make_entry(&parent, name, kind, Mode::from_raw_mode(first_mode)));
         let opened = match attempt() {
             // The mount may still have an entry that another node has removed.
@@ -225,8 +224,10 @@ impl Volume {
         }
         // The umask or a default ACL has limited the mode that the request has asked for.
         let limited_mode = (u32::from(facts.stx_mode) | OWNER_EXECUTES) & permissions.mode & 0o777;
-        // Some file systems store no sticky bit.
-        match (self.is_unix(), looks_unfinished(&facts)) {
+        let limited_mode = limited_mode | inherited_setgid(&facts);
+        // Some file systems store no sticky bit, and a folder still needs its owner's right to execute.
+        let lacks_execute = kind == Kind::Directory && limited_mode & !u32::from(facts.stx_mode) & OWNER_EXECUTES != 0;
+        match (self.is_unix(), looks_unfinished(&facts) || lacks_execute && self.knows_unfinished_files()) {
             (true, true) => handle.finish_with_rights(rights, &facts, limited_mode)?,
             (true, false) => handle.apply(rights, &facts, true)?,
             (false, true) => fchmod(&handle.file, Mode::from_raw_mode(limited_mode))?,
@@ -247,34 +248,6 @@ impl Volume {
         }
         lock.finish();
         Err(Error::Unavailable)
-    }
-}
-
-impl Handle {
-    /// True if the entry is as the node's own system call has left it: it belongs to the node's
-    /// user, and has no attributes or ACL of a client.
-    #[doc(hidden)]
-    pub fn is_bare(&self) -> Result<bool> {
-        Ok(self.lacks_permissions()? && self.volume.read_record(&self.file, self.id)?.is_none())
-    }
-
-    fn lacks_permissions(&self) -> Result<bool> {
-        let is_own = identity::synced_facts(&self.file)?.stx_uid == rustix::process::geteuid().as_raw();
-        Ok(is_own && (self.volume.is_unix() || self.extra(Extra::SecurityDescriptor)?.is_empty()))
-    }
-
-    /// Gives a new entry its permissions, unless the node that has made it has got that far.
-    #[doc(hidden)]
-    pub fn finish_creation(&self, new: &NewFile) -> Result<()> {
-        if !self.lacks_permissions()? {
-            Ok(())
-        } else if self.volume.is_unix() {
-            let applied = self.apply(&new.rights, &identity::facts(&self.file)?, true);
-            self.volume.forget_attributes(self.id);
-            applied
-        } else {
-            self.set_extra(Extra::SecurityDescriptor, &new.rights.descriptor)
-        }
     }
 }
 

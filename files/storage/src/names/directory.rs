@@ -239,6 +239,15 @@ impl Directory {
         )
     }
 
+    /// Takes over an open folder of this one. An unfinished folder counts as missing, because it
+    /// lacks the ACL that limits and passes on the rights inside it.
+    fn finished_child(&self, fd: OwnedFd) -> Result<Directory> {
+        let facts = identity::facts(&fd)?;
+        let id = self.volume.id_of(&fd, &facts)?;
+        let child = Directory::known(Arc::new(fd), id, false, &self.volume);
+        if child.is_unfinished(&facts)? && self.volume.knows_unfinished_files() { Err(Error::PathNotFound) } else { Ok(child) }
+    }
+
     fn open_folder(&self, name: &Name) -> Result<(Directory, Name)> {
         let mut name = match self.volume.mount().caches().names {
             Cache::Coherent => name.clone(),
@@ -246,7 +255,7 @@ impl Directory {
         };
         for _ in 0..ATTEMPTS_MAX {
             match open_directory(&self.fd, name.on_host()) {
-                Ok(fd) => return Ok((Directory::new(fd, false, &self.volume)?, name)),
+                Ok(fd) => return Ok((self.finished_child(fd)?, name)),
                 Err(Errno::NOENT) => {
                     self.forget_names();
                     let other = match self.in_other_case(&name)? {

@@ -4,8 +4,8 @@ use super::create::no_parent;
 use super::directory::Directory;
 use super::entries::path_of;
 use super::name::{Case, Name};
-use super::named::{Announce, ChangedFolders, Link, Named, Permit, permitted};
-use super::object::{Object, SpecialKind, open_special};
+use super::named::{ChangedFolders, Link, Named, Permit, permitted};
+use super::object::{Object, Special, SpecialKind, open_special};
 use super::path::SmbPath;
 use crate::cache::cached_names::Inode;
 use crate::cache::name_cache::Changing;
@@ -19,6 +19,8 @@ use crate::volume::Volume;
 /// The name of a special file before it replaces another entry. The node holds the folder's lock,
 /// so one name is enough.
 const UNFINISHED: &str = ".tenure-new-link";
+/// The mode of a pipe, a socket or a device until it has its owners.
+const FIRST_MODE: Mode = Mode::RUSR.union(Mode::WUSR);
 
 /// A special file that is about to be made.
 #[doc(hidden)]
@@ -39,33 +41,58 @@ impl Volume {
     /// `target`. The others get the mode 0600.
     pub fn create_special(&self, path: &SmbPath, kind: SpecialKind, target: &[u8], owners: Option<(u32, u32)>) -> Result<Object> {
         let new = NewSpecial { kind, target: target.to_vec(), owners, mode: None };
-        self.create_special_announced(path, &new, Case::Exact, &|_| true).map(|(made, _)| made)
+        let (parent, ..) = self.parent_of(path, false)?.ok_or(Error::Exists)?;
+        let link = Link { folder: parent.id, path: path.clone() };
+        self.create_special_exactly(&link, &new, Case::Exact, &|| true).map(|(made, _)| made)
     }
 
-    /// Makes it once the lease table knows the folder. See
-    /// [`create_announced`](Volume::create_announced).
+    /// Makes a special file if the path of `link` still leads into its folder.
     #[doc(hidden)]
-    pub fn create_special_announced(
+    pub fn create_special_exactly(
         &self,
-        path: &SmbPath,
+        link: &Link,
         new: &NewSpecial,
         case: Case,
-        announce: Announce<'_>,
+        permit: Permit<'_>,
     ) -> Result<(Object, ChangedFolders)> {
-        self.check_length(path)?;
-        let (parent, names, name) = self.parent_of(path, false)?.ok_or(Error::Exists)?;
+        self.check_length(&link.path)?;
+        let (parent, names, name) = self.parent_of(&link.path, false)?.ok_or(Error::Exists)?;
+        if parent.id != link.folder {
+            return Err(Error::PathNotFound);
+        }
         if parent.hides(name) {
             return Err(Error::AccessDenied);
         }
-        let lock = self.lock_announced(&parent, announce)?;
+        let lock = parent.changing()?;
         if parent.taken_by(name, case)?.is_some() {
             return Err(Error::Exists);
         }
+        permitted(permit)?;
         parent.added(name, self.make_special(&parent, &lock, name, new)?);
         // Another client may take the name as soon as the lock is free.
         let made = self.open_in_folder(&parent, &names, name, Handle::new)?;
         lock.finish();
         Ok((made, ChangedFolders::of(&[&parent])))
+    }
+
+    /// Gives a special file the owners and the mode that its lost node has not set any more.
+    #[doc(hidden)]
+    pub fn finish_special(&self, special: &Special, owners: Option<(u32, u32)>, mode: Option<u32>) -> Result<()> {
+        let Some(owners) = owners else { return Ok(()) };
+        self.with_special(special, |parent, name| {
+            let file = open_special(parent, name)?;
+            let facts = identity::synced_facts(&file)?;
+            special.check(&facts)?;
+            // A client may have changed the file since its node has answered.
+            if facts.stx_uid == rustix::process::geteuid().as_raw() && (facts.stx_uid, facts.stx_gid) != owners {
+                self.own_special(&file, (Some(owners.0), Some(owners.1)))?;
+            }
+            let has_first_mode = special.kind != SpecialKind::Symlink && Mode::from_raw_mode(facts.stx_mode.into()) == FIRST_MODE;
+            match mode {
+                Some(mode) if has_first_mode => Ok(chmod(path_of(&file), Mode::from_raw_mode(mode))?),
+                Some(_) | None => Ok(()),
+            }
+        })
     }
 
     /// Puts a new special file in the place of an empty file, an empty folder or a special file.
@@ -109,7 +136,7 @@ impl Volume {
     fn make_special(&self, parent: &Directory, lock: &Changing<'_>, name: &Name, new: &NewSpecial) -> Result<Inode> {
         parent.clear(name)?;
         lock.confirm()?;
-        let make = |kind, device| mknodat(parent, name.on_host(), kind, Mode::RUSR | Mode::WUSR, device);
+        let make = |kind, device| mknodat(parent, name.on_host(), kind, FIRST_MODE, device);
         match new.kind {
             SpecialKind::Symlink => symlinkat(&new.target[..], parent, name.on_host()),
             SpecialKind::Pipe => make(FileType::Fifo, 0),

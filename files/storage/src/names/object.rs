@@ -207,7 +207,7 @@ impl Volume {
     }
 
     /// Changes a special file under the lock of its folder.
-    fn with_special(&self, link: &Special, change: impl FnOnce(&Directory, &Name) -> Result<()>) -> Result<()> {
+    pub(super) fn with_special(&self, link: &Special, change: impl FnOnce(&Directory, &Name) -> Result<()>) -> Result<()> {
         let (parent, _, name) = self.parent_of(&link.path, false)?.ok_or(Error::NotFound)?;
         let lock = parent.changing()?;
         link.check_at(&parent, name)?;
@@ -259,7 +259,7 @@ impl Special {
         self.check(&facts).map(|()| facts)
     }
 
-    fn check(&self, facts: &Statx) -> Result<()> {
+    pub(super) fn check(&self, facts: &Statx) -> Result<()> {
         let kind = identity::file_type(facts);
         let is_special = ![FileType::RegularFile, FileType::Directory].contains(&kind);
         let is_same =

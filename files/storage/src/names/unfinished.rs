@@ -1,12 +1,15 @@
-//! A new file has its name before its owner and ACL. The sticky bit marks it as *unfinished* until
-//! then, because that bit has no other meaning on a file (docs/repeats.md).
+//! A new file or folder has its name before its owner and ACL. Until then it is *unfinished*: it
+//! has the sticky bit, and its owner cannot execute it. That mode is of no use to anybody
+//! (docs/repeats.md).
 
+use super::directory::Directory;
 use super::name::Case;
 use super::named::{Named, Permit};
 use super::path::SmbPath;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::identity;
+use crate::metadata::stat::Kind;
 use crate::sys::{FileType, Statx};
 use crate::volume::Volume;
 
@@ -33,14 +36,23 @@ pub(crate) fn unfinished_mode(mode: u32) -> u32 {
     mode & !OWNER_EXECUTES | STICKY | OWNER_READS
 }
 
+/// The attributes of a folder do not show whether it is empty, so the caller has to check that.
 pub(crate) fn looks_unfinished(facts: &Statx) -> bool {
     let has_mode = u32::from(facts.stx_mode) & (STICKY | OWNER_EXECUTES) == STICKY;
-    has_mode && identity::file_type(facts) == FileType::RegularFile && facts.stx_size == 0 && facts.stx_nlink == 1
+    let is_empty_file = identity::file_type(facts) == FileType::RegularFile && facts.stx_size == 0 && facts.stx_nlink == 1;
+    has_mode && (is_empty_file || identity::file_type(facts) == FileType::Directory)
+}
+
+impl Directory {
+    /// True if this folder is still unfinished, although the mount may have cached its `facts`.
+    pub(super) fn is_unfinished(&self, facts: &Statx) -> Result<bool> {
+        Ok(looks_unfinished(facts) && looks_unfinished(&identity::synced_facts(self)?) && self.is_empty()?)
+    }
 }
 
 impl Handle {
-    /// True if the file was empty and had the mode of an unfinished file when this handle opened
-    /// it.
+    /// True if the entry was a folder or an empty file, and had the mode of an unfinished one when
+    /// this handle opened it.
     #[doc(hidden)]
     pub fn looked_unfinished(&self) -> bool {
         self.looked_unfinished
@@ -65,16 +77,6 @@ impl Handle {
         })
     }
 
-    /// Waits a moment for the folder's lock. True if somebody still has it.
-    #[doc(hidden)]
-    pub fn folder_stays_locked(&self) -> Result<bool> {
-        let folder = self.volume.folder_of(&Named::File(self).link())?.0;
-        let lock = folder.changing()?;
-        let is_contended = lock.is_contended();
-        lock.finish();
-        Ok(is_contended)
-    }
-
     /// Removes the file, unless it has been finished or written meanwhile. True if it has removed
     /// it.
     #[doc(hidden)]
@@ -83,7 +85,7 @@ impl Handle {
         // The permit runs under the folder's lock, right before the unlink.
         let is_still_unfinished = || permit() && self.looks_unfinished_now() == Ok(true);
         match self.volume.remove_exactly(entry, &entry.link(), &is_still_unfinished) {
-            Err(Error::NotFound | Error::PathNotFound) => Ok(false),
+            Err(Error::NotFound | Error::PathNotFound | Error::NotEmpty) => Ok(false),
             Err(Error::Unavailable) if !self.looks_unfinished_now()? => Ok(false),
             removed => removed?.sync().map(|()| true),
         }
@@ -92,7 +94,7 @@ impl Handle {
     fn looks_unfinished_now(&self) -> Result<bool> {
         match identity::synced_facts(&self.file) {
             Err(Error::NotFound) => Ok(false),
-            facts => Ok(looks_unfinished(&facts?)),
+            facts => Ok(looks_unfinished(&facts?) && (self.kind == Kind::File || self.as_directory()?.is_empty()?)),
         }
     }
 }
@@ -102,7 +104,7 @@ impl Volume {
         self.cluster().is_some_and(crate::Cluster::knows_unfinished_files)
     }
 
-    /// Opens the files of a folder that look unfinished. It reads the attributes of every entry.
+    /// Opens the entries of a folder that look unfinished. It reads the attributes of every entry.
     #[doc(hidden)]
     pub fn unfinished_in(&self, folder: &SmbPath) -> Result<Vec<Handle>> {
         let (directory, _) = self.directory(folder.names())?;

@@ -16,8 +16,9 @@ const MAKER: [u8; 16] = [7; 16];
 
 /// A cluster that grants every lock.
 #[derive(Debug)]
-struct Nodes {
-    read_bundles: bool,
+pub(super) struct Nodes {
+    pub(super) read_bundles: bool,
+    pub(super) marks_files: bool,
 }
 
 impl Cluster for Nodes {
@@ -36,11 +37,15 @@ impl Cluster for Nodes {
     fn reads_bundles(&self) -> bool {
         self.read_bundles
     }
+
+    fn knows_unfinished_files(&self) -> bool {
+        self.marks_files
+    }
 }
 
 /// Serves the share as if it were on a cluster file system.
 fn remote(share: &Share, read_bundles: bool, view: HostView) -> Volume {
-    let (mount, cluster) = (Arc::new(Mount::new(true, false)), Arc::new(Nodes { read_bundles }));
+    let (mount, cluster) = (Arc::new(Mount::new(true, false)), Arc::new(Nodes { read_bundles, marks_files: false }));
     let setting = Setting { mount, cluster: Some(cluster), follow_symlinks: false };
     Volume::open_as(share.host(), VolumeId::new(1), setting, view).expect("a volume")
 }

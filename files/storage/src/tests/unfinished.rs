@@ -4,41 +4,15 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::Arc;
 
-use lease::FileKey;
-
+use super::bundles::Nodes;
 use super::*;
 use crate::metadata::acl::{Acl, AclTag};
-use crate::{
-    Cluster, ClusterLock, CreationState, Extra, HostView, Mount, NewFile, PATH_BYTES_MAX, Setting, UnixChange, UnixRights,
-};
-
-#[derive(Debug)]
-struct Nodes {
-    marks_files: bool,
-}
-
-impl Cluster for Nodes {
-    fn lock(&self, _: FileKey, _: bool) -> Result<Box<dyn ClusterLock>> {
-        Ok(Box::new(true))
-    }
-
-    fn path_bytes_max(&self) -> usize {
-        PATH_BYTES_MAX
-    }
-
-    fn is_upgraded(&self) -> bool {
-        true
-    }
-
-    fn knows_unfinished_files(&self) -> bool {
-        self.marks_files
-    }
-}
+use crate::{CreationState, Extra, HostView, Mount, NewFile, Setting, UnixChange, UnixRights};
 
 fn served(share: &Share, view: HostView, marks_files: bool) -> Volume {
     let setting = Setting {
         mount: Arc::new(Mount::new(false, false)),
-        cluster: Some(Arc::new(Nodes { marks_files })),
+        cluster: Some(Arc::new(Nodes { marks_files, read_bundles: false })),
         follow_symlinks: false,
     };
     Volume::open_as(share.host(), VolumeId::new(1), setting, view).expect("a volume")
@@ -57,16 +31,18 @@ fn with_named_user(mode: u32) -> Acl {
 }
 
 #[test]
-fn a_marked_file_ends_with_the_permissions_of_an_unmarked_one() {
+fn a_marked_entry_ends_with_the_permissions_of_an_unmarked_one() {
     let share = Share::new();
     let volumes = [false, true].map(|marks_files| served(&share, HostView::Unix, marks_files));
     let inheriting = mkdir(&volumes[0], "inheriting");
     let acls = Some((Acl::of_mode(0o777), with_named_user(0o775)));
     inheriting.change_unix_rights(|_| Ok(UnixChange { acls, ..UnixChange::default() })).expect("a default ACL");
     mkdir(&volumes[0], "plain");
+    mkdir(&volumes[0], "setgid");
+    fs::set_permissions(share.host().join("setgid"), Permissions::from_mode(0o2777)).expect("a mode");
     let mut names = 0..;
     for (folder, mode) in
-        ["plain", "inheriting"].into_iter().flat_map(|folder| [0, 0o200, 0o444, 0o666, 0o755].map(|mode| (folder, mode)))
+        ["plain", "inheriting", "setgid"].into_iter().flat_map(|folder| [0, 0o200, 0o444, 0o666, 0o755].map(|mode| (folder, mode)))
     {
         let described = UnixChange { descriptor: b"\x01an ACL".to_vec(), ..UnixChange::default() };
         let changes = [
@@ -76,14 +52,16 @@ fn a_marked_file_ends_with_the_permissions_of_an_unmarked_one() {
             UnixChange { acls: Some((Acl::of_mode(mode), Acl::default())), ..described.clone() },
             UnixChange { acls: Some((with_named_user(mode), Acl::default())), mode: Some(mode), ..described },
         ];
-        for rights in changes {
+        // Only root can open a new folder that its owner cannot read.
+        let kinds = if mode & 0o600 == 0o600 { &[Kind::File, Kind::Directory][..] } else { &[Kind::File] };
+        for (rights, kind) in changes.iter().flat_map(|rights| kinds.iter().map(move |kind| (rights, *kind))) {
             let [unmarked, marked] = [&volumes[0], &volumes[1]].map(|volume| {
                 let name = path(&format!("{folder}\\{}", names.next().unwrap()));
                 let new = NewFile { mode, rights: rights.clone() };
-                let made = volume.create_as(&name, Kind::File, Attributes::ARCHIVE, |_| Ok(new)).expect("made");
+                let made = volume.create_as(&name, kind, Attributes::ARCHIVE, |_| Ok(new)).expect("made");
                 UnixRights::decode(&made.extra(Extra::SecurityDescriptor).expect("read"))
             });
-            assert_eq!(marked, unmarked, "{folder}, mode {mode:o}, {rights:?}");
+            assert_eq!(marked, unmarked, "{kind:?} in {folder}, mode {mode:o}, {rights:?}");
         }
     }
 }
@@ -113,4 +91,19 @@ fn a_file_that_was_written_meanwhile_is_not_removed() {
         assert_eq!(handle.remove_unfinished(&|| true), Ok(is_removed));
         assert_eq!(share.host().join("file").exists(), !is_removed);
     }
+}
+
+#[test]
+fn no_path_leads_through_an_unfinished_folder() {
+    let share = Share::new();
+    let volume = served(&share, HostView::Windows, true);
+    mkdir(&volume, "finished");
+    fs::create_dir(share.host().join("left")).expect("made");
+    fs::set_permissions(share.host().join("left"), Permissions::from_mode(0o1655)).expect("a mode");
+    let inside = volume.create_new(&path("left\\file"), Kind::File, Attributes::ARCHIVE);
+    assert_eq!(inside.err(), Some(Error::PathNotFound));
+    let found = volume.unfinished_in(&path("")).expect("listed");
+    assert_eq!(found.iter().map(Handle::path).collect::<Vec<_>>(), [path("left")]);
+    assert_eq!(found[0].remove_unfinished(&|| true), Ok(true));
+    create(&volume, "finished\\file");
 }

@@ -120,11 +120,12 @@ fn firm_custody(message: wire::Firm) -> Option<Firm> {
         has_rivals,
         guarded_clients,
         given_names,
+        removed_names,
     } = message;
     let guids =
         |clients: Vec<wire::Guid>| clients.into_iter().map(|client| ClientGuid::from_bytes(guid_of(client).to_bytes())).collect();
     let stage = *[FirmStage::Lent, FirmStage::Overdue, FirmStage::Ended].get(stage as usize)?;
-    (used.is_sorted() && given_names.is_sorted()).then(|| Firm {
+    (used.is_sorted() && given_names.is_sorted() && removed_names.is_sorted()).then(|| Firm {
         path: path.into(),
         for_changes,
         stage,
@@ -134,7 +135,7 @@ fn firm_custody(message: wire::Firm) -> Option<Firm> {
         clients: guids(clients),
         awaits_reclaims,
         has_rivals,
-        repeat_guard: crate::state::RepeatGuard { clients: guids(guarded_clients), given_names },
+        repeat_guard: crate::state::RepeatGuard { clients: guids(guarded_clients), given_names, removed_names },
     })
 }
 

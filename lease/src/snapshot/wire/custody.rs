@@ -47,4 +47,6 @@ pub(in crate::snapshot) struct Firm {
     pub(in crate::snapshot) guarded_clients: Vec<super::Guid>,
     #[prost(fixed64, repeated, tag = "11")]
     pub(in crate::snapshot) given_names: Vec<u64>,
+    #[prost(fixed64, repeated, tag = "12")]
+    pub(in crate::snapshot) removed_names: Vec<u64>,
 }

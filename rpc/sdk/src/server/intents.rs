@@ -90,7 +90,7 @@ impl Drop for StandingIntent {
 }
 
 fn wire(command: &IntentCommand) -> Result<Outgoing, CallError> {
-    if matches!(command, IntentCommand::Intend(intent) if intent.key.is_some()) {
+    if matches!(command, IntentCommand::Intend(intent) if intent.holds_until_decided()) {
         return Ok(Outgoing::Action(ActionWire::IntendWithKey(command.to_bytes())));
     }
     if matches!(command, IntentCommand::Repeat(_)) {

@@ -16,6 +16,7 @@ use crate::wire::{HeaderFlags, NtStatus, posix};
 const ACCESS_VALID: u32 = 0xF31F_01FF;
 /// Attributes that a client may ask for: FILE_ATTRIBUTE_VALID_FLAGS of Windows 10 (MS-FSCC 2.6). A file keeps only some of them.
 const ATTRIBUTES_VALID: u32 = 0x005A_FFB7;
+const PRIVATE_MODE: u32 = 0o600;
 /// Options about data, which a folder has not.
 const NOT_OF_FOLDERS: CreateOptions = CreateOptions::SEQUENTIAL_ONLY
     .union(CreateOptions::RANDOM_ACCESS)
@@ -74,13 +75,23 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
 
 /// Adds the POSIX extensions and the habits of Linux to an open, as far as its client has them.
 pub(super) fn with_client_traits(wanted: Wanted, context: &Context, request: &CreateRequest<'_>) -> Result<Wanted, NtStatus> {
-    let wanted = if is_of_linux(context, request) { wanted.of_linux() } else { wanted };
+    let wanted = if is_of_linux(context, request) {
+        wanted.of_linux()
+    } else if wanted.durable.is_none() && context.repeating_client().is_some() {
+        wanted.repeated_by_path()
+    } else {
+        wanted
+    };
     let Some(mode) = posix::requested_mode(&request.contexts).map_err(malformed)?.filter(|_| context.posix) else {
         return Ok(wanted);
     };
     // Without a mode Linux sends 0xFFFF, or 0 when it expects the file to exist.
     let is_given = mode < 0xFFFF && (mode != 0 || wanted.disposition == CreateDisposition::Create);
-    Ok(wanted.with_posix_extensions(is_given.then_some(mode & 0o7777)))
+    // Linux 6.12 drops the mode when it repeats the creation of a file. The program may have asked
+    // for a private one, so the share's masks must not decide.
+    let has_lost_mode = mode >= 0xFFFF && wanted.options.contains(CreateOptions::NON_DIRECTORY_FILE) && context.may_be_repeat();
+    let mode = if has_lost_mode { Some(PRIVATE_MODE) } else { is_given.then_some(mode & 0o7777) };
+    Ok(wanted.with_posix_extensions(mode))
 }
 
 /// True if the request comes from Linux' SMB client. With `vers=3.0` or `2.1` only its contexts
@@ -90,7 +101,7 @@ fn is_of_linux(context: &Context, request: &CreateRequest<'_>) -> bool {
     let contexts = &request.contexts;
     let wants_durable = contexts.durable || contexts.durable_v2.is_some();
     let has_its_contexts = wants_durable && contexts.on_disk_id && contexts.maximal_access.is_none();
-    context.linux_client().is_some() || has_its_contexts && context.life.service.strands_opens()
+    context.connection.has_negotiated_posix() || has_its_contexts && context.life.service.strands_opens()
 }
 
 pub(super) fn desired_access(request: &CreateRequest<'_>) -> Result<AccessMask, NtStatus> {

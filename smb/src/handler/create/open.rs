@@ -115,12 +115,16 @@ async fn make_special(
     wanted: Wanted,
     file: SpecialFile,
 ) -> Result<files::Result<Created>, NtStatus> {
-    let may_be_repeat = context.may_be_repeat();
+    let is_repeat = if context.has_request_keys() {
+        context.begin_special(share, &wanted.path, &file).await?
+    } else {
+        context.may_be_repeat() && share.may_have_made_special(&mut context.caller()?, &wanted).await.map_err(status)?
+    };
     let caller = &mut context.caller()?;
-    Ok(match share.make_special(caller, wanted.clone(), file.clone()).await {
-        Err(Error::File(Exists)) if may_be_repeat => share.open_special_as_repeat(caller, wanted, file).await,
-        made => made,
-    })
+    if is_repeat && let Some(made) = share.open_special_as_repeat(caller, wanted.clone(), file.clone()).await.transpose() {
+        return Ok(made);
+    }
+    Ok(share.make_special(caller, wanted, file).await)
 }
 
 /// Opens or makes a file or a folder. The inner result is that of the file service.
