@@ -281,7 +281,7 @@ impl Open {
         self.used.store(true, Ordering::Relaxed);
     }
 
-    /// Takes back the use that the truncation of its CREATE has noted.
+    /// Marks the open as unused again, because its CREATE's truncation is no use by the client.
     pub(crate) fn forget_use(&self) {
         self.used.store(false, Ordering::Relaxed);
     }

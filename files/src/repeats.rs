@@ -1,5 +1,5 @@
-//! Recognises a change of names that an SMB client repeats, while the cluster is below rule level 27
-//! and so has no keys for requests (docs/older-clusters.md).
+//! Recognises a change of names that an SMB client repeats, while the cluster is below rule level
+//! 27 and so has no keys for requests (docs/older-clusters.md).
 //!
 //! The log never has a change that a node has answered early. So each node remembers the changes of
 //! its own clients, and a change that no living node knows is taken for one of the lost node.
@@ -121,7 +121,7 @@ impl Share {
                 match self.entry_at(caller, new.clone()).await? {
                     // A rename sets the change time, so an older file is the one to be replaced.
                     Some((_, stat)) => stat.changed.elapsed().unwrap_or_default() < RECENT,
-                    None => self.has_lost_name(caller, new).await?,
+                    None => self.was_removed_lately(caller, new).await?,
                 }
             }
             RepeatedChange::Link(old, new) => {
@@ -137,7 +137,7 @@ impl Share {
 
     /// True if a living node has seen an entry lose this path. Another client may have moved a
     /// renamed file on, as a mail reader does.
-    pub(crate) async fn has_lost_name(self: &Arc<Self>, caller: &mut Caller<'_>, path: SmbPath) -> Result<bool> {
+    pub(crate) async fn was_removed_lately(self: &Arc<Self>, caller: &mut Caller<'_>, path: SmbPath) -> Result<bool> {
         let key = key_of(self, NameEvent::Removed, &self.spelled(caller, path).await?.to_string());
         Ok(!caller.service.shares.name_changes_in_cluster(&[key]).await.is_empty())
     }

@@ -11,6 +11,7 @@ use files::budget::{Charged, Client, Kept};
 use lease::{NfsRequest, RequestKey};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64_with_seed};
 
+use crate::attributes::ACL;
 use crate::client::ClientId;
 use crate::credential::Credential;
 use crate::decode::{OnFile, Operation, Sequence};
@@ -41,8 +42,10 @@ pub(crate) fn request_of(
     let (op, saved, names) = match operation {
         OnFile::Create { name, target, .. } => (Op::Create, None, [name, target]),
         OnFile::Link(name) => (Op::Link, saved, [name, none]),
-        // Linux chooses a new verifier for each try.
-        OnFile::Open(open) if open.create.as_ref().is_some_and(|how| how.guarded) => (Op::Open, None, [open.name.as_ref()?, none]),
+        // Linux chooses a new verifier for each try. Only a file of the first try gets the ACL.
+        OnFile::Open(open) if open.create.as_ref().is_some_and(|how| how.guarded || how.attributes.mask & ACL != 0) => {
+            (Op::Open, None, [open.name.as_ref()?, none])
+        }
         OnFile::Remove(name) => (Op::Remove, None, [name, none]),
         OnFile::Rename(old, new) => (Op::Rename, saved, [old, new]),
         _ => return None,

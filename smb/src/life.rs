@@ -120,8 +120,8 @@ impl Life {
     pub(crate) async fn lose_connection(self: &Arc<Self>, id: ConnectionId) {
         let connection = self.connections.lock().remove(&id);
         let (homes, lost) = self.sessions().lose_connection(id);
-        // A handover keeps the open of an overwrite from other clients' breaks, so that its replay
-        // finds the emptied file.
+        // A break would close the open of an overwrite, and its replay could then find another
+        // file. So the node strands the opens.
         let awaits_replay = self.service.has_request_keys() && lost.iter().any(|session| session.may_replay_overwrite());
         let is_handed_over = awaits_replay || connection.as_ref().is_some_and(|connection| connection.is_handed_over());
         let handovers: Vec<_> = lost.iter().map(|session| (session.id, session.home)).collect();

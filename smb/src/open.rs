@@ -4,7 +4,7 @@ mod sequence;
 
 use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use lease::{Generation, OpenId};
 use parking_lot::Mutex;
@@ -32,8 +32,8 @@ pub(crate) struct Open {
     mode: AtomicU32,
     /// Which channel it is used through.
     channel: Arc<ChannelSequence>,
-    /// Its CREATE has emptied a file, and has a CreateGuid by which its client could replay it.
-    pub(crate) is_replayable_overwrite: bool,
+    /// Its CREATE is an overwrite that the client could replay, and TCP has not delivered the reply.
+    pub(crate) is_unconfirmed_overwrite: AtomicBool,
 }
 
 /// A break of an oplock that was sent to the client.
@@ -49,13 +49,21 @@ impl Open {
     pub(crate) fn new(file: Arc<files::Open>, tree: u32, sequence: u16) -> Open {
         let (mode, channel) = (AtomicU32::new(file.options.bits() & MODE), Arc::<ChannelSequence>::default());
         channel.begin(sequence);
-        Open { id: file.id, file, tree, last_break: Mutex::default(), mode, channel, is_replayable_overwrite: false }
+        Open { id: file.id, file, tree, last_break: Mutex::default(), mode, channel, is_unconfirmed_overwrite: false.into() }
     }
 
     /// The same handle of the client, for another open of the service.
     pub(crate) fn moved_to(&self, file: Arc<files::Open>) -> Open {
         let (mode, channel) = (self.mode().bits().into(), Arc::clone(&self.channel));
-        Open { id: self.id, file, tree: self.tree, last_break: Mutex::default(), mode, channel, is_replayable_overwrite: false }
+        Open {
+            id: self.id,
+            file,
+            tree: self.tree,
+            last_break: Mutex::default(),
+            mode,
+            channel,
+            is_unconfirmed_overwrite: false.into(),
+        }
     }
 
     /// The service's open. Without other references to it, its close also waits for the host's descriptor.

@@ -401,7 +401,7 @@ impl Session {
 
     /// True if the client may lack the reply to an overwrite, and so may replay it.
     pub(crate) fn may_replay_overwrite(&self) -> bool {
-        let is_unconfirmed = |open: &Arc<Open>| open.is_replayable_overwrite && !open.is_used();
+        let is_unconfirmed = |open: &Arc<Open>| open.is_unconfirmed_overwrite.load(Ordering::Relaxed) && !open.is_used();
         self.running_creates.has_overwrites() || self.opens.lock().values().any(is_unconfirmed)
     }
 

@@ -44,6 +44,7 @@ from macs.requests import QUERY
 Result = TypeVar("Result")
 PERSISTENT, PROTECTED_DACL, READ_CONTROL = 2, 0x9004, 0x20000
 UNCHECKED, EXCLUSIVE, DIRECTORY, SYMLINK = 0, 3, 2, 5
+ACL_ATTRIBUTE = 1 << 12
 CLOSING = (raw_smb.CLOSE, struct.pack("<HH4x", 24, 0) + SAME_FILE)
 
 
@@ -188,7 +189,8 @@ class SmbClient(Client):
 
     def refill(self) -> None:
         """Makes the old name anew, as a program does whose log was rotated."""
-        self.write_file("old", NEW)
+        # Without any fault, too, the request can come between another client's mark for deletion and its close.
+        patiently(lambda: self.write_file("old", NEW), "DELETE_PENDING")
 
     def enter(self) -> None:
         """Makes a file in another client's new folder."""
@@ -307,8 +309,8 @@ class NfsClient(Client):
     def connection(self) -> socket.socket:
         return self.nfs.socket
 
-    def write_file(self, name: str, how: bytes) -> None:
-        claim = words(0, 3, 0) + self.nfs.client + opaque("owner") + words(1) + how + with_mode(0o644) + words(0) + opaque(name)
+    def write_file(self, name: str, how: bytes, attributes: bytes = with_mode(0o644)) -> None:
+        claim = words(0, 3, 0) + self.nfs.client + opaque("owner") + words(1) + how + attributes + words(0) + opaque(name)
         opened = self.request(*to(self.folder), operation(raw_nfs.OPEN, claim)).result(raw_nfs.OPEN)
         # The sequence number 0 stands for the latest (RFC 8881, 8.2.2).
         state = words(0) + opened.take(16)[4:]
@@ -321,6 +323,11 @@ class NfsClient(Client):
 
     def save(self) -> None:
         self.write_file("new", words(UNCHECKED))
+
+    def save_with_acl(self) -> None:
+        """The owner gets all rights, and bob may read."""
+        acl = words(2, 0, 0, ALL) + opaque("OWNER@") + words(0, 0, MAY_READ) + opaque(str(UIDS["bob"]))
+        self.write_file("new", words(UNCHECKED), words(1, ACL_ATTRIBUTE) + opaque(acl))
 
     def refill(self) -> None:
         self.write_file("old", words(EXCLUSIVE) + os.urandom(8))

@@ -1,15 +1,18 @@
-"""A new request is carried out, although it equals one from before a failover."""
+"""The cases that the sweep lacks. Above all, a new request is carried out although it equals one from before a failover."""
 
+import os
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from harness.cluster import EXPORTED, put
-from harness.host import equal
+from harness.cluster import AS_USER, EXPORTED, NODE_UID, Cluster, put
+from harness.host import equal, suspend, until
+from harness.raw import outcome
+from harness.raw_nfs import opaque, words
 from harness.raw_smb import MAY_WRITE, OPEN_OR_NEW
 
-from once.clients import Linux, NfsClient, Place
+from once.clients import ACL_ATTRIBUTE, UNCHECKED, Linux, NfsClient, Place
 from once.sweep import NEXT, RIVAL, SHARES, VICTIM, Sweep
 
 # A node sees within this time that TCP has delivered a reply.
@@ -104,3 +107,32 @@ def check_a_users_sticky_file_opens() -> None:
         Linux(Place("alice", PLACE.share, PLACE.folder, NEXT)).create()
         Linux(PLACE).overwrite()
         equal((folder / "old").read_text(), "alice")
+
+
+def check_a_node_that_is_not_root_removes_an_unfinished_folder() -> None:
+    with Cluster(user=AS_USER) as cluster:
+        cluster.form(3)
+        top = cluster.open_share("windows")
+        client = Linux(Place("alice", "windows", "folder", VICTIM))
+        client.smb.make_folder("folder")
+        # The table now knows that the node makes files in this folder.
+        client.save()
+        suspend(cluster.running[VICTIM].pid)
+        left = top / "folder" / "left"
+        left.mkdir()
+        os.chown(left, NODE_UID, NODE_UID)
+        left.chmod(0o1655)
+        cluster.kill(VICTIM)
+        until("another node has removed the folder", lambda: not left.exists())
+
+
+def check_nfs_refuses_at_once_and_makes_nothing() -> None:
+    with Sweep() as cluster:
+        cluster.form(3)
+        folder = put(cluster.open_share(PLACE.share, EXPORTED, *SHARES[PLACE.share]) / PLACE.folder, None)
+        client = NfsClient(PLACE)
+        of_stranger = words(1, ACL_ATTRIBUTE) + opaque(words(1, 0, 0, 1) + opaque("stranger"))
+        equal(outcome(client.write_file, "new", words(UNCHECKED), of_stranger), "BADOWNER")
+        sticky = put(folder / "sticky", None, 0o1677)
+        equal(outcome(NfsClient(Place("bob", PLACE.share, "folder/sticky", NEXT)).mkdir), "ACCESS")
+        equal(list(folder.rglob("*")), [sticky])

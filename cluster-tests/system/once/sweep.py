@@ -88,7 +88,7 @@ def rows(kind: type[Client], *operations: str) -> Iterator[Row]:
 
 
 ROWS = [
-    *rows(NfsClient, "create", "save", "mkdir", "symlink", "link", "rename", "remove"),
+    *rows(NfsClient, "create", "save", "save_with_acl", "mkdir", "symlink", "link", "rename", "remove"),
     *rows(Linux, "create", "save", "mkdir", "symlink", "link", "rename", "remove"),
     *rows(Mac, "create", "mkdir", "symlink", "rename", "remove"),
     *rows(Windows, "create", "save", "create_private", "overwrite", "mkdir"),

@@ -47,8 +47,8 @@ pub(super) async fn finish(
         {
             return Ok(None);
         }
-        if wanted.replay && wanted.overwrites() && !made {
-            Box::pin(recognize::check_first_overwrite(caller, wanted, &open)).await?;
+        if wanted.overwrites() && !made {
+            Box::pin(recognize::refuse_second_overwrite(caller, wanted, &open)).await?;
         }
         prepare(caller, wanted, &open, (made, target.first_look.clone()), (&opened, asked_at)).await
     };

@@ -15,7 +15,7 @@ mod replay;
 use std::sync::Arc;
 
 pub use self::again::Reconnecting;
-pub(super) use self::replay::{answer as answer_replay, check_first_overwrite, find_and_answer as recognize};
+pub(super) use self::replay::{answer as answer_replay, find_and_answer as recognize, refuse_second_overwrite};
 use super::{Created, Wanted};
 use crate::caller::Caller;
 use crate::error::Result;

@@ -11,7 +11,7 @@ use tenure_boxed::boxed;
 use super::{Created, Wanted};
 use crate::budget::Kept;
 use crate::caller::Caller;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::share::{Cost, Share};
 use crate::special::SpecialFile;
@@ -109,8 +109,8 @@ impl Share {
         Ok(Created { action: CreateAction::Created, ..self.grant_special(caller, &wanted, made, AccessMask::FILE_ALL).await? })
     }
 
-    /// Answers the reconnect of an open whose file is gone, if its client has made that file only to
-    /// turn it into a special one. Windows makes each link so.
+    /// Answers the reconnect of an open whose file is gone, if its client has made that file only
+    /// to turn it into a special one. Windows makes each link so.
     pub(super) async fn open_in_place_of_placeholder(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
@@ -122,16 +122,20 @@ impl Share {
         }
         let share = Arc::clone(self);
         let path = SmbPath::parse(&before.name)?;
-        let find = move || if share.reaches(&path) { share.special_at(&path, Case::Exact) } else { Ok(None) };
-        let special = match caller.run(self, Cost::Short, find).await {
-            Ok(Some(special)) => special,
-            Ok(None) | Err(NotFound | PathNotFound) => return Ok(None),
-            Err(error) => return Err(error.into()),
+        let token = Arc::clone(&caller.token);
+        let find = move || {
+            let special = if share.reaches(&path) { share.special_at(&path, Case::Exact)? } else { None };
+            special.map(|special| Ok((share.rights_to_special(&token, &special)?, special))).transpose()
         };
-        // The open keeps the rights that it was granted, as far as its share still allows them.
-        let access = AccessMask::from_bits_retain(before.access.0) & self.config().allows(&caller.token);
+        let (maximal, special) = match caller.run_opening(self, Cost::Short, find).await {
+            Ok((Some(found), _)) => found,
+            Ok((None, _)) | Err(Error::File(NotFound | PathNotFound)) => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        // Another user may have replaced the file, so the open keeps only the rights to this one.
+        let access = AccessMask::from_bits_retain(before.access.0) & maximal;
         let wanted = Wanted::new(special.path.clone(), access, CreateDisposition::Open);
-        self.grant_special(caller, &wanted, special, access).await.map(Some)
+        self.grant_special(caller, &wanted, special, maximal).await.map(Some)
     }
 
     /// Opens a special file with the desired rights, if they are among the `maximal` ones.

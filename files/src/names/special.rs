@@ -7,7 +7,8 @@ use lease::{Folder, Intent, PlannedSpecial, Rejection};
 use storage::{Case, Link, NewSpecial, Object, Permit, SmbPath, Special, SpecialKind};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::{By, CONTENDED_FOR};
+use super::hold::Change;
+use super::{By, CONTENDED_FOR, unheld};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::notify::Event;
@@ -28,6 +29,26 @@ fn fingerprint(kind: SpecialKind, target: &[u8]) -> u64 {
     xxh3_64_with_seed(&[&major.to_le_bytes(), &minor.to_le_bytes(), target].concat(), code)
 }
 
+/// The change that makes a special file, and the file once that change has succeeded.
+pub(super) fn creation(link: Link, new: NewSpecial, case: Case) -> (Change, impl Future<Output = Result<Special>>) {
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    let change = move |share: &Share, permit: Permit<'_>| {
+        let (object, changed) = share.volume.create_special_exactly(&link, &new, case, permit)?;
+        share.changes.tell(&[Event::linked(link.path)]);
+        // The request may have been cancelled meanwhile.
+        sender.send(object).ok();
+        Ok(changed)
+    };
+    let made = async {
+        match receiver.await {
+            Ok(Object::Special(special)) => Ok(*special),
+            // A program on the host has replaced it at once.
+            Ok(Object::File(_)) | Err(_) => Err(storage::Error::Exists.into()),
+        }
+    };
+    (Box::new(change), made)
+}
+
 impl Share {
     /// Makes a special file under a free name.
     pub(crate) async fn add_special(
@@ -38,6 +59,9 @@ impl Share {
         new: NewSpecial,
         case: Case,
     ) -> Result<Special> {
+        if !caller.service.has_request_keys() {
+            return Box::pin(unheld::add_special(caller, self, by, link, new, case)).await;
+        }
         let begun = Instant::now();
         loop {
             match self.try_to_add_special(caller, by, link.clone(), new.clone(), case).await {
@@ -60,27 +84,19 @@ impl Share {
     ) -> Result<Special> {
         let share = Arc::clone(self);
         let path = link.path.clone();
-        // If this node were lost, an older file would count as the intent's.
+        let name_changes = caller.service.name_changes();
+        // The name must be free before the intent. A resolver would otherwise take an older file
+        // for the new one.
         if caller.run(self, Cost::Short, move || share.special_at(&path, case)).await?.is_some() {
             return Err(storage::Error::Exists.into());
         }
-        let plan = PlannedSpecial { fingerprint: fingerprint(new.kind, &new.target), owners: new.owners, mode: new.mode };
+        let plan =
+            PlannedSpecial { fingerprint: fingerprint(new.kind, &new.target), owners: new.owners, mode: new.mode, name_changes };
         let folder = Folder { volume: self.volume.id(), id: link.folder };
-        let intent = Intent::make_special(folder, link.path.to_string().into(), caller.service.has_request_keys().then_some(plan));
-        let (sender, receiver) = tokio::sync::oneshot::channel();
-        let make = move |share: &Share, permit: Permit<'_>| {
-            let (object, changed) = share.volume.create_special_exactly(&link, &new, case, permit)?;
-            share.changes.tell(&[Event::linked(link.path)]);
-            // The request may have been cancelled meanwhile.
-            sender.send(object).ok();
-            Ok(changed)
-        };
-        self.change_names(caller, by, intent, Box::new(make)).await?;
-        match receiver.await {
-            Ok(Object::Special(special)) => Ok(*special),
-            // A program on the host has replaced it at once.
-            Ok(Object::File(_)) | Err(_) => Err(storage::Error::Exists.into()),
-        }
+        let intent = Intent::make_special(folder, link.path.to_string().into(), plan);
+        let (change, made) = creation(link, new, case);
+        self.change_names(caller, by, intent, change).await?;
+        made.await
     }
 
     /// The special file that has this path of the volume. It blocks.
@@ -89,10 +105,13 @@ impl Share {
         Ok(first.filter(|(_, names_behind)| *names_behind == 0).map(|(special, _)| special))
     }
 
-    /// Finishes the special file of an intent in doubt. False if its node has not made it. It blocks.
+    /// Finishes the special file of an intent in doubt. False if its node has not made it. It
+    /// blocks.
     pub(crate) fn finish_special(&self, path: &str, plan: PlannedSpecial) -> storage::Result<bool> {
         use storage::Error::{AccessDenied, InvalidName, NotDirectory, NotFound, PathNotFound};
-        match SmbPath::parse(path).and_then(|path| self.special_at(&path, Case::Exact)) {
+        // The path has a short name for one that SMB cannot say, and only SMB's lookup finds that.
+        let case = if path.contains('~') { Case::Ignored } else { Case::Exact };
+        match SmbPath::parse(path).and_then(|path| self.special_at(&path, case)) {
             Ok(Some(special)) if fingerprint(special.kind, &special.target) == plan.fingerprint => {
                 self.volume.finish_special(&special, plan.owners, plan.mode).map(|()| true)
             }

@@ -1,15 +1,51 @@
-//! A change of names below rule level 12, where the table knows no intents. The server asks before the change, to break the caching that is in the
-//! way, and after it, to break what the table has granted in between.
+//! Changes of names for which an older rule level has no intent that holds them.
 
 use std::sync::Arc;
 
 use lease::{Command, Folder, ForeignAccess, Intent, NameChange, Operation, Rejection};
+use storage::{Case, Link, NewSpecial, Special};
 
 use super::hold::{Change, Hold};
+use super::{By, special};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
+use crate::repeats::NameEvent;
+use crate::service::Maker;
 use crate::share::{Cost, Share};
 
+/// Below rule level 27 the server announces the folder of a special file, and reports it afterwards.
+pub(super) async fn add_special(
+    caller: &mut Caller<'_>,
+    share: &Arc<Share>,
+    by: By,
+    link: Link,
+    new: NewSpecial,
+    case: Case,
+) -> Result<Special> {
+    caller.check_client_stays()?;
+    let maker = Maker::new(&caller.service, share, caller.waiter.departure());
+    while !maker.announce(link.folder, &link.path) {
+        if !maker.wait().await? {
+            return Err(Error::Unavailable);
+        }
+    }
+    let folder = Folder { volume: share.volume.id(), id: link.folder };
+    let path: Arc<str> = link.path.to_string().into();
+    let syncs = matches!(by, By::Nfs) || share.config().continuously_available;
+    let (change, made) = special::creation(link, new, case);
+    let changed = share.change_under(caller, (Hold::None, Arc::clone(&path)), (change, syncs), Cost::Long).await;
+    if matches!(changed, Ok(()) | Err(Error::File(storage::Error::Io(_)))) {
+        caller.service.table.foreign_access(&ForeignAccess::changing_folder(folder)).await?;
+    }
+    changed?;
+    let made = made.await?;
+    caller.note_made(made.id)?;
+    caller.note_name(share, NameEvent::Given, &path);
+    Ok(made)
+}
+
+/// Below rule level 12 the server asks before the change, to break the caching that is in the way.
+/// It asks again afterwards, to break what the table has granted in between.
 pub(super) async fn change_names(
     caller: &mut Caller<'_>,
     share: &Arc<Share>,

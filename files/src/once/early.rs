@@ -22,7 +22,7 @@ struct Place {
 enum Found {
     /// A file or a folder.
     File(FileId),
-    Special,
+    Special(FileId),
 }
 
 impl Share {
@@ -57,7 +57,8 @@ impl Share {
                 );
             }
             // A fenced mount reports existing files as missing, so its answer proves no removal.
-            None if !caller.service.may_miss_files_of(self) && self.has_own_result(caller, folder, &table_path, change).await? => {}
+            None if !caller.service.may_miss_files_of(self)
+                && self.looks_done_by_custodian(caller, folder, &table_path, change).await? => {}
             // The request must not look the name up again, because a newer file may get it.
             None => return Err(storage::Error::NotFound.into()),
         }
@@ -68,9 +69,9 @@ impl Share {
         Ok(true)
     }
 
-    /// True if the old name of a change has gone through the lost custodian, and a rename's file has
-    /// got its new name.
-    async fn has_own_result(
+    /// True if no other node has removed the missing old name. For a rename, the new name must
+    /// exist or have existed.
+    async fn looks_done_by_custodian(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
         folder: Folder,
@@ -82,7 +83,7 @@ impl Share {
             return Ok(false);
         }
         let RepeatedChange::Rename(_, new) = change else { return Ok(true) };
-        Ok(self.entry_at(caller, new.clone()).await?.is_some() || self.has_lost_name(caller, new.clone()).await?)
+        Ok(self.entry_at(caller, new.clone()).await?.is_some() || self.was_removed_lately(caller, new.clone()).await?)
     }
 
     /// The folder of `path`, if another node may have answered a change of this client early there.
@@ -116,8 +117,18 @@ impl Share {
         entry: Found,
         path: &SmbPath,
     ) -> Result<bool> {
-        let Found::File(file) = entry else {
-            return caller.service.read_table(move |state| state.has_names_of_other_servers(folder)).await;
+        let file = match entry {
+            Found::File(file) => file,
+            Found::Special(special) => {
+                let path = path.to_string();
+                let ids = [special, Intent::id_of_name(folder.id, &path)];
+                // Windows makes a link by replacing an empty file, which removes that file's name.
+                let is_newer = move |state: &lease::State| {
+                    ids.iter().any(|id| state.was_given_by_other_server(folder, *id, &path))
+                        || state.was_removed_by_other_server(folder, &path) != Some(false)
+                };
+                return caller.service.read_table(is_newer).await;
+            }
         };
         // The table hears of a new file only once it is finished.
         let volume = self.volume.clone();
@@ -139,7 +150,7 @@ impl Share {
         let locate = move || {
             share.check_passing(&token, &path)?;
             if let Some(special) = share.special_at(&path, Case::Ignored)? {
-                return Ok(Place { folder: Named::Special(&special).link().folder, entry: Some(Found::Special) });
+                return Ok(Place { folder: Named::Special(&special).link().folder, entry: Some(Found::Special(special.id)) });
             }
             let looked = share.volume.lookup(&path)?;
             Ok(Place { folder: looked.parent, entry: looked.found.map(|found| Found::File(found.id)) })

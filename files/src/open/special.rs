@@ -52,7 +52,8 @@ impl Open {
     }
 
     /// Keeps the durable open of the empty entry that this special file has replaced, until this
-    /// open ends. Its client can then reconnect the handle. False if there is no need for that.
+    /// open ends. Its client can then reconnect the handle. False if that open is not durable, or
+    /// if this is no special file.
     #[doc(hidden)]
     pub fn keep_placeholder(&self, placeholder: &Arc<Open>) -> bool {
         match &self.special {

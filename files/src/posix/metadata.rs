@@ -39,6 +39,14 @@ impl Inode {
         Box::pin(open.set_descriptor(caller, SecurityInformation::DACL, after)).await
     }
 
+    /// Fails if an ACL names an unknown account, or is too long for any file.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn check_acl(&self, caller: &mut Caller<'_>, acl: &[Ace]) -> Result<()> {
+        let ids = self.share.view.ids.as_ref().ok_or(FileError::Unsupported)?;
+        caller.wait_for_storage(crate::security::Descriptor::default().with_nfs_acl(acl, ids)).await.map(drop)
+    }
+
     /// Its extended attributes. Their names lack the prefix `user.`, as under Samba.
     #[doc(hidden)]
     #[boxed]

@@ -53,6 +53,10 @@ impl Inode {
     /// at one path, the client has to try again later.
     async fn follow_move(&self, caller: &mut Caller<'_>, retry: &mut Retry<SmbPath>) -> Result<Inode> {
         let found = self.again(caller).await?;
+        if found.handle()?.looked_unfinished() {
+            // No path leads through a folder with that mode, so a further try would fail too.
+            return Err(FileError::AccessDenied.into());
+        }
         let gives_up = retry.finish::<()>(self.path(), Err(FileError::PathNotFound.into())).await.is_some();
         if gives_up { Err(Error::Unavailable) } else { Ok(found) }
     }
@@ -86,10 +90,12 @@ impl Inode {
         self.share.check_special_kind(&caller.token, kind)?;
         let mut folder = self.clone();
         let mut retry = Retry::new();
+        // From rule level 27 the file's own intent records the request.
+        let intent = if caller.service.has_request_keys() { None } else { self.intend_making_if_free(caller, &name).await? };
         let made = loop {
             match folder.add_special(caller, &name, SpecialFile { kind, target: target.clone() }).await {
                 Err(Error::File(FileError::PathNotFound)) => folder = folder.follow_move(caller, &mut retry).await?,
-                made => break made?,
+                made => break self.settle_making(caller, intent, made)?,
             }
         };
         caller.waiter.note_made();

@@ -31,8 +31,8 @@ pub(crate) struct NamesMark(Option<u64>);
 struct Doubt {
     number: u64,
     intent: Arc<Intent>,
-    /// Another request has removed or renamed the name. The storage therefore shows the change of
-    /// that request, and not of this intent.
+    /// Another request has changed the name first. The storage therefore shows the change of that
+    /// request, and not of this intent.
     has_lost_race: bool,
 }
 
@@ -47,6 +47,11 @@ struct DoubtGroup {
 impl Service {
     fn intent_counts(&self) -> Option<IntentCounts> {
         self.intent_counts.as_ref().map(|counts| *counts.borrow()).filter(|counts| counts.rule_level >= INTENTS_SINCE)
+    }
+
+    /// The changes of names that this node's copy of the table has seen.
+    pub(crate) fn name_changes(&self) -> u64 {
+        self.intent_counts().map_or(0, |counts| counts.name_changes)
     }
 
     /// True once every node knows intents.
@@ -206,10 +211,11 @@ impl Service {
             return Ok(false);
         }
         let of_share = Arc::clone(share);
-        if let Some(plan) = intent.special {
-            return Ok(share.run(Cost::Long, move || of_share.finish_special(&intent.path, plan)).await?);
-        }
-        Ok(!doubt.has_lost_race && share.run(Cost::Long, move || is_done(&of_share, &intent)).await?)
+        let look = move || match intent.special {
+            Some(plan) => of_share.finish_special(&intent.path, plan),
+            None => is_done(&of_share, &intent),
+        };
+        Ok(!doubt.has_lost_race && share.run(Cost::Long, look).await?)
     }
 
     fn knows_unfinished_files(&self) -> bool {

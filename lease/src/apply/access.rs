@@ -49,7 +49,6 @@ impl Step<'_> {
         }
         if asked.operation == Operation::SetAttributes {
             self.state.note_reported(&asked.file, asked.parent);
-            self.note_unnamed_entry(id, asked);
         }
         match self.attempt_access(id, asked, false) {
             Ok(answer) => Some(answer),

@@ -88,8 +88,8 @@ impl Step<'_> {
             return Err(Wait::default());
         }
         if intent.special.is_some() && self.state.special_intent_at(intent).is_some() {
-            // The server has to look the name up again. If it were lost after a wait, the other
-            // server's file could count as its own.
+            // The table refuses instead of parking. After a wait the rival's file would exist, and
+            // a resolver could take it for this intent's.
             return Ok(Err(Rejection::SharingViolation));
         }
         if let Some(number) = self.state.intent_before(intent) {
@@ -183,6 +183,11 @@ impl State {
     fn demands_of_intent(&self, intent: &Intent, parked: bool) -> Result<Demands, Rejection> {
         let (file, actor, operation) = (&intent.file, self.actor_of(intent)?, intent.operation());
         self.check_none_is_deleted(intent)?;
+        if intent.special.is_some() {
+            // Like a new file, a special file gets its name whatever the opens of its folder share.
+            self.check_grace(file.volume, false, parked)?;
+            return Ok(Demands::default());
+        }
         let mut demands = if intent.through.is_some() {
             self.demands_of(file, &actor, &operation)?
         } else {

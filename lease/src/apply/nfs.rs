@@ -142,8 +142,8 @@ impl Step<'_> {
         let path = Arc::clone(&intent.path);
         let made = Granted { intent: intent.into(), phase: Phase::Done(self.state.now().after(CHANGE_KEPT)), ..granted.clone() };
         self.state.set_intent(number, Some(made));
-        // The table gets no `Open` for a special file. Without this note, another client that
-        // repeats a creation would take the file for its own.
+        // Below rule level 27 this may be a special file, which gets no `Open`. Without this note,
+        // another client that repeats a creation would take the file for its own.
         self.state.note_reported(&entry, Some(folder));
         self.state.note_given_name(id, Folder::beside(&entry, folder), file, &path);
     }

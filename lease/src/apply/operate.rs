@@ -25,7 +25,7 @@ impl Step<'_> {
         {
             return Some(Err(Rejection::LimitReached(Limit::NameBytes)));
         }
-        if !self.state.may_be_own_truncation(&file, open, operation) {
+        if !self.state.may_be_truncation_of_create(&file, open, operation) {
             self.use_open(&file, open);
         }
         match self.attempt_operation(id, &file, open, operation, false) {

@@ -10,7 +10,7 @@ use crate::custody::Folder;
 use crate::id::{ClientGuid, CreateGuid, FileId, FileKey, OpenId, SessionId};
 use crate::intent::{Intent, NameChange, RequestKey};
 use crate::levels::REQUEST_KEYS_SINCE;
-use crate::limits::CHANGE_KEPT;
+use crate::limits::{CHANGE_KEPT, INTENTS_PER_SERVER_MAX};
 use crate::outcome::CreateAction;
 use crate::state::{Handle, OpenRecord, Phase, Role, State};
 
@@ -20,43 +20,44 @@ fn key_of(client: ClientGuid, guid: CreateGuid) -> RequestKey {
 }
 
 impl State {
-    /// The handle of an overwrite that its client may still replay.
-    fn replayable_overwrite(&self, file: &FileKey, open: OpenId) -> Option<&Handle> {
+    /// The handle of an open whose client may still replay its CREATE.
+    fn replayable_handle(&self, file: &FileKey, open: OpenId) -> Option<&Handle> {
         let handle = self.file(file)?.handle(open)?;
-        let overwrites = matches!(handle.action, CreateAction::Overwritten | CreateAction::Superseded);
-        (overwrites && handle.replayable && self.rule_level() >= REQUEST_KEYS_SINCE).then_some(handle)
+        (handle.replayable && self.rule_level() >= REQUEST_KEYS_SINCE).then_some(handle)
     }
 
     /// True if the operation may be the truncation that belongs to the open's CREATE. That is no
     /// use of the open, so the client can still replay the CREATE.
-    pub(super) fn may_be_own_truncation(&self, file: &FileKey, open: OpenId, operation: &Operation) -> bool {
-        matches!(operation, Operation::Resize { allocation: Some(_) }) && self.replayable_overwrite(file, open).is_some()
+    pub(super) fn may_be_truncation_of_create(&self, file: &FileKey, open: OpenId, operation: &Operation) -> bool {
+        let overwrites = |handle: &Handle| matches!(handle.action, CreateAction::Overwritten | CreateAction::Superseded);
+        matches!(operation, Operation::Resize { allocation: Some(_) }) && self.replayable_handle(file, open).is_some_and(overwrites)
     }
 
-    /// True if the first try of a replayed overwrite has or may have found another file at `path`.
-    /// The table no longer has the open of that try.
+    /// True if the first try of a CREATE has emptied or made another file than this one, and the
+    /// table has closed its open since.
     #[doc(hidden)]
-    pub fn may_have_overwritten_other_file(
-        &self,
-        (session, guid): (SessionId, CreateGuid),
-        folder: Folder,
-        file: FileId,
-        path: &str,
-    ) -> bool {
-        let Some(client) = self.session(session).map(|session| session.client) else { return false };
-        let mut first_tries = self.intents_with(key_of(client, guid).hash, Role::Keyed);
-        first_tries.any(|(_, first)| first.intent.file.file != file)
-            || self.may_have_early_opens_of(folder, client) && self.was_given_by_other_server(folder, file, path)
+    pub fn has_overwritten_other_file(&self, session: SessionId, guid: CreateGuid, file: FileId) -> bool {
+        let Some(session) = self.session(session) else { return false };
+        self.intents_with(key_of(session.client, guid).hash, Role::Keyed).any(|(_, first)| first.intent.file.file != file)
+    }
+
+    /// True if a lost custodian may have answered an overwrite of this session's client early, and
+    /// the file has got its path since.
+    #[doc(hidden)]
+    pub fn may_have_overwritten_early(&self, session: SessionId, folder: Folder, file: FileId, path: &str) -> bool {
+        let Some(session) = self.session(session) else { return false };
+        self.may_have_early_opens_of(folder, session.client) && self.was_given_by_other_server(folder, file, path)
     }
 }
 
 impl Step<'_> {
-    /// Remembers the file of an overwrite whose open ends although its client may replay it.
+    /// Remembers the file of an overwrite whose open ends although its client may replay it. The
+    /// table cannot tell whether the CREATE of a new file would have overwritten an old one.
     pub(super) fn remember_overwrite(&mut self, file: &FileKey, closed: &OpenRecord) {
-        let Some(handle) = self.state.replayable_overwrite(file, closed.id) else { return };
+        let Some(handle) = self.state.replayable_handle(file, closed.id) else { return };
         let (Some(guid), Some(folder), Some(path)) = (handle.create_guid, closed.parent, self.state.name_of(file)) else { return };
         // Linux gives each try a new CreateGuid.
-        if handle.is_of_linux() {
+        if handle.is_of_linux() || handle.action == CreateAction::Opened || self.state.intent_count() >= INTENTS_PER_SERVER_MAX {
             return;
         }
         // Only the key and the file of this record matter.

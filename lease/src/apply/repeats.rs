@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Step;
-use crate::command::{ForeignAccess, Open};
+use crate::command::Open;
 use crate::custody::Folder;
 use crate::id::{ClientGuid, FileKey, RequestId};
 use crate::intent::{Intent, NameChange, RepeatCommand, RequestKey};
@@ -68,14 +68,6 @@ impl Step<'_> {
         let folder = Folder::beside(&open.file, parent);
         self.state.end_guard_of(id, folder, client);
         self.state.note_given_name(id, folder, open.file.file, &open.name);
-    }
-
-    /// Notes the report of an entry that the table does not know, which names only its folder.
-    pub(super) fn note_unnamed_entry(&mut self, id: RequestId, access: &ForeignAccess) {
-        let folder = Folder::beside(&access.file, access.parent.unwrap_or_default());
-        if *access == ForeignAccess::changing_folder(folder) {
-            self.state.note_given_name(id, folder, access.file.file, "");
-        }
     }
 
     /// Ends the asking client's repeat guard, and notes the new name for the guards of others.

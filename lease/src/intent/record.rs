@@ -47,6 +47,8 @@ struct SpecialRecord {
     gid: Option<u32>,
     #[prost(uint32, optional, tag = "4")]
     mode: Option<u32>,
+    #[prost(uint64, tag = "5")]
+    name_changes: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -122,13 +124,14 @@ impl OpenRecord {
 }
 
 impl SpecialRecord {
-    fn new(PlannedSpecial { fingerprint, owners, mode }: PlannedSpecial) -> SpecialRecord {
+    fn new(PlannedSpecial { fingerprint, owners, mode, name_changes }: PlannedSpecial) -> SpecialRecord {
         let (uid, gid) = owners.unzip();
-        SpecialRecord { fingerprint, uid, gid, mode }
+        SpecialRecord { fingerprint, uid, gid, mode, name_changes }
     }
 
     fn into_plan(self) -> PlannedSpecial {
-        PlannedSpecial { fingerprint: self.fingerprint, owners: self.uid.zip(self.gid), mode: self.mode }
+        let SpecialRecord { fingerprint, uid, gid, mode, name_changes } = self;
+        PlannedSpecial { fingerprint, owners: uid.zip(gid), mode, name_changes }
     }
 }
 

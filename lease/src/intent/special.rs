@@ -22,15 +22,18 @@ pub struct PlannedSpecial {
     pub owners: Option<(u32, u32)>,
     /// The mode that it gets, if any.
     pub mode: Option<u32>,
+    /// The [count of changes](crate::IntentCounts::name_changes) from before the server has found
+    /// the name free.
+    pub name_changes: u64,
 }
 
 impl Intent {
-    /// The intent to make a special file at this path. Below rule level 27 it can have no `plan`.
+    /// The intent to make a special file at this path.
     #[doc(hidden)]
-    pub fn make_special(folder: Folder, path: Arc<str>, plan: Option<PlannedSpecial>) -> Intent {
+    pub fn make_special(folder: Folder, path: Arc<str>, plan: PlannedSpecial) -> Intent {
         let stand_in = FileKey { file: Intent::id_of_name(folder.id, &path), ..folder.key() };
         let name = NewName::new(Arc::clone(&path), folder.id, None);
-        Intent { special: plan, ..Intent::new(stand_in, path, folder.id, NameChange::Link(name)) }
+        Intent { special: Some(plan), ..Intent::new(stand_in, path, folder.id, NameChange::Link(name)) }
     }
 
     /// The id that stands in for a new special file with this path.
@@ -40,7 +43,7 @@ impl Intent {
         FileId::from_u128(xxh3_128_with_seed(fold(name).as_bytes(), xxh3_64(&folder.to_bytes())))
     }
 
-    /// The stand-ins for the names that this intent takes and gives.
+    /// The stand-ins for the intent's old and new name.
     pub(crate) fn ids_of_names(&self) -> impl Iterator<Item = FileId> {
         let new_name = self.new_name().map(|name| (name.folder, &name.path));
         new_name.into_iter().chain([(self.folder, &self.path)]).map(|(folder, path)| Intent::id_of_name(folder, path))

@@ -21,7 +21,8 @@ const REPORTED_MAX: usize = 1 << 15;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Granted {
     pub(crate) intent: Arc<Intent>,
-    /// The request. None for a deletion that the table has ordered, which ends with `Deleted`.
+    /// The request. None for the record of an overwrite, and for a deletion that the table has
+    /// ordered, which ends with `Deleted`.
     pub(crate) request: Option<RequestId>,
     pub(crate) phase: Phase,
     /// The NFS client has sent the request again in its old slot.
@@ -69,8 +70,8 @@ pub(crate) enum Role {
     /// The intent holds its files until it is decided, on the volume with this key. No folder above
     /// those files is renamed.
     FixingPaths,
-    /// The intent makes a special file, and this is the stand-in for its name.
-    Naming,
+    /// An intent makes a special file under the name with this stand-in.
+    MakingSpecial,
 }
 
 /// The state of a lost server that was making files.
@@ -171,7 +172,7 @@ impl Granted {
             let names = self.intent.folders().chain([file.file]).map(|id| Subject::names(Folder::beside(file, id)));
             roles.extend(names.map(|subject| (subject.file_key().behind(), Role::Unpromised)));
             roles.extend(self.intent.holds_until_decided().then(|| (hash_of_volume(file), Role::FixingPaths)));
-            roles.extend(self.intent.special.is_some().then(|| (file.behind(), Role::Naming)));
+            roles.extend(self.intent.special.is_some().then(|| (file.behind(), Role::MakingSpecial)));
             let moves_paths = self.intent.is_folder && matches!(change, NameChange::Rename(_));
             roles.extend(moves_paths.then(|| (hash_of_volume(file), Role::MovingPaths)));
         }
@@ -292,6 +293,10 @@ impl State {
         }
     }
 
+    pub(crate) fn intent_count(&self) -> usize {
+        self.intents.len()
+    }
+
     pub(crate) fn intent(&self, number: u64) -> Option<&Granted> {
         self.intents.get(&number)
     }
@@ -348,17 +353,17 @@ impl State {
         let mut ids = [intent.file.file, intent.folder].into_iter().chain(replaced).chain(intent.folders());
         let holder = ids.find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::Held).next());
         let holder = holder.or_else(|| self.special_intent_at(intent));
-        holder.or_else(|| self.keyed_intent_below(intent)).map(|(number, _)| number)
+        holder.or_else(|| self.undecided_intent_below(intent)).map(|(number, _)| number)
     }
 
     /// An undecided intent that makes a special file under one of this intent's names.
     pub(crate) fn special_intent_at(&self, intent: &Intent) -> Option<(u64, &Granted)> {
-        intent.ids_of_names().find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::Naming).next())
+        intent.ids_of_names().find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::MakingSpecial).next())
     }
 
     /// An undecided change below the folder that this intent renames. If its server is lost,
     /// another one looks for the outcome at the change's paths, so those have to stay valid.
-    fn keyed_intent_below(&self, intent: &Intent) -> Option<(u64, &Granted)> {
+    fn undecided_intent_below(&self, intent: &Intent) -> Option<(u64, &Granted)> {
         if !intent.is_folder || !matches!(intent.change, NameChange::Rename(_)) {
             return None;
         }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::State;
-use crate::id::FileKey;
+use crate::id::{FileId, FileKey};
 use crate::intent::{Intent, NameChange};
 use crate::time::LogTime;
 
@@ -21,8 +21,12 @@ const LOST_NAMES_MAX: usize = 1 << 16;
 /// The most interrupted renames that a node remembers. A server has far fewer under way.
 const INTERRUPTED_MAX: usize = 1024;
 
-/// Lost names and interrupted renames. They are not part of the replicated state: a restart forgets
-/// them, and the replay of the log adds them again.
+/// The most new special files that a node remembers. The cluster makes far fewer while a lost
+/// server is fenced.
+const SPECIAL_FILES_MAX: usize = 1 << 14;
+
+/// Lost names, new special files and interrupted renames. They are not part of the replicated
+/// state: a restart forgets them, and the replay of the log adds them again.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LostNames {
     /// The hash of each name, oldest first.
@@ -32,6 +36,8 @@ pub(crate) struct LostNames {
     /// The files that a silent server was renaming, newest last. Each has the time at which the
     /// table ended that server's incarnation.
     interrupted: VecDeque<(FileKey, LogTime)>,
+    /// The stand-in of each new special file, newest last, with the count of changes at its end.
+    special_files: VecDeque<(FileId, u64)>,
 }
 
 pub(crate) fn hash_of_name(file: &FileKey, path: &str) -> u64 {
@@ -70,6 +76,11 @@ impl State {
         if matches!(intent.change, NameChange::Remove | NameChange::Rename(_)) {
             self.note_name_lost(&intent.file, &intent.path);
         }
+        if intent.special.is_some() {
+            let made = &mut self.lost_names.special_files;
+            made.push_back((intent.file.file, self.meta.name_changes));
+            made.drain(..made.len().saturating_sub(SPECIAL_FILES_MAX));
+        }
         if let Some(name) = intent.new_name() {
             self.note_name_gained(&intent.file, &name.path);
             if let Some(replaced) = intent.replaced() {
@@ -93,10 +104,14 @@ impl State {
         self.lost_names.interrupted.iter().rfind(|(renamed, _)| renamed == file).map(|(_, at)| self.now().since(*at))
     }
 
-    /// True if this intent is a removal or rename that its client may repeat, and another request
-    /// has already removed or renamed the name.
+    /// True if another request has changed the name since this intent's lookup: it has made a
+    /// special file there, or has removed the name of a change that its client may repeat.
     #[doc(hidden)]
     pub fn has_lost_race(&self, intent: &Intent) -> bool {
+        if let Some(plan) = intent.special {
+            let mut since_lookup = self.lost_names.special_files.iter().rev().take_while(|(_, count)| *count > plan.name_changes);
+            return since_lookup.any(|(stand_in, _)| *stand_in == intent.file.file);
+        }
         let takes_name = intent.may_be_repeated() && matches!(intent.change, NameChange::Remove | NameChange::Rename(_));
         takes_name && self.lost_names.names.get(&hash_of_name(&intent.file, &intent.path)).is_some_and(|(_, is_lost)| *is_lost)
     }

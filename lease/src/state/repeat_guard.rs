@@ -90,13 +90,6 @@ impl State {
         self.custody_record(folder).and_then(|custody| custody.firm.as_ref()).is_some_and(|firm| firm.clients.contains(&client))
     }
 
-    /// True if another server than the folder's custodian has given any name there. The table
-    /// does not learn the id of a new special file.
-    #[doc(hidden)]
-    pub fn has_names_of_other_servers(&self, folder: Folder) -> bool {
-        self.custody_record(folder).and_then(Custody::repeat_guard).is_some_and(|guard| !guard.given_names.is_empty())
-    }
-
     /// The folder's firm custody, unless the request comes from its custodian.
     fn firm_of_other_server(&self, request: RequestId, folder: Folder) -> Option<&Firm> {
         self.custody_record(folder).filter(|custody| !custody.is_of(request))?.firm.as_ref()

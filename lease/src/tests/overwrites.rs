@@ -15,18 +15,18 @@ fn overwrite(session: SessionId) -> Open {
 
 #[test]
 fn the_table_remembers_the_file_of_an_unused_overwrite_that_it_closes() {
-    for is_used in [false, true] {
+    for (is_used, created) in [(false, false), (false, true), (true, false)] {
         let mut world = World::under(REQUEST_KEYS_SINCE);
         let first = world.session(1, 1, 1);
-        let open = world.open_id(1, overwrite(first));
+        let disposition = if created { Disposition::Keep } else { Disposition::Overwrite };
+        let open = world.open_id(1, Open { created, disposition, ..overwrite(first) });
         if is_used {
             world.ask(1, Command::Operate { session: first, open, operation: Operation::Write { range: None } });
         }
         world.ask(1, Command::EndSession { session: first });
         world.check_snapshot();
         let second = world.session(2, 1, 2);
-        let is_refused =
-            |guid, number| world.state.may_have_overwritten_other_file((second, guid), file(100).into(), file(number).file, "d\\1");
+        let is_refused = |guid, number| world.state.has_overwritten_other_file(second, guid, file(number).file);
         assert_eq!(is_refused(GUID, 7), !is_used);
         assert!(!is_refused(GUID, 1));
         assert!(!is_refused(CreateGuid::from_u128(6), 7));

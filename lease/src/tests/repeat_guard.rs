@@ -129,12 +129,3 @@ fn the_return_of_a_folder_ends_its_guard_although_orphans_keep_its_record() {
     assert!(world.state.may_have_orphans_in(folder()));
     assert!(!world.guards(1, 2));
 }
-
-#[test]
-fn a_special_file_counts_as_a_given_name() {
-    let (mut world, _) = World::with_custodian();
-    world.lose_custodian();
-    assert!(!world.state.has_names_of_other_servers(folder()));
-    world.ask(2, Command::ForeignAccess(crate::ForeignAccess::changing_folder(folder())));
-    assert!(world.state.has_names_of_other_servers(folder()));
-}

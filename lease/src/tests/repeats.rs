@@ -105,8 +105,8 @@ fn the_rename_of_a_folder_waits_for_an_undecided_change_below_it() {
 }
 
 fn special_file(path: &str) -> Intent {
-    let plan = PlannedSpecial { fingerprint: 9, owners: Some((0, 1001)), mode: Some(0o640) };
-    Intent::make_special(file(100).into(), path.into(), Some(plan))
+    let plan = PlannedSpecial { fingerprint: 9, owners: Some((0, 1001)), mode: Some(0o640), name_changes: 0 };
+    Intent::make_special(file(100).into(), path.into(), plan)
 }
 
 #[test]
@@ -121,6 +121,27 @@ fn the_name_of_a_new_special_file_is_held_until_a_node_has_looked() {
     let (number, doubted) = world.state.doubts().next().unwrap();
     assert_eq!(**doubted, special_file("d\\new"));
     assert!(answers(&world.act(2, IntentCommand::Resolve { number, done: false }).1).contains(&Ok(Outcome::Clear)));
+}
+
+#[test]
+fn a_special_file_has_lost_its_race_if_a_rival_has_made_one_since_its_lookup() {
+    let mut world = World::under(REQUEST_KEYS_SINCE);
+    let late = special_file("d\\new");
+    assert!(!world.state.has_lost_race(&late));
+    let rival = world.standing(2, late.clone());
+    world.settle(2, rival, Settlement::Done);
+    assert!(world.state.has_lost_race(&late) && !world.state.has_lost_race(&special_file("d\\other")));
+    let plan = PlannedSpecial { name_changes: world.state.intent_counts().name_changes, ..late.special.unwrap() };
+    assert!(!world.state.has_lost_race(&Intent::make_special(file(100).into(), late.path, plan)));
+}
+
+#[test]
+fn the_share_mode_of_its_folder_does_not_stop_a_special_file() {
+    let mut world = World::under(REQUEST_KEYS_SINCE);
+    let session = world.session(2, 2, 1);
+    let access = Access(Access::DELETE);
+    world.open_id(2, Open { access, share: crate::Share(0), lease: None, ..super::intents::listing(session) });
+    assert_eq!(answers(&world.intend(1, special_file("d\\new")).1), [Ok(Outcome::Clear)]);
 }
 
 #[test]

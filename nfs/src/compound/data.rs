@@ -152,11 +152,15 @@ pub(super) async fn to_set(share: &Share, attributes: &Fattr) -> Result<(Option<
 /// Sets the ACL if these attributes have one.
 pub(super) async fn set_acl(caller: &mut Caller<'_>, inode: &Inode, attributes: &Fattr) -> Result<()> {
     let Some(acl) = attributes.acl()? else { return Ok(()) };
-    inode.set_acl(caller, &acl).await.map_err(|error| match stale(error) {
+    inode.set_acl(caller, &acl).await.map_err(refused_acl)
+}
+
+pub(super) fn refused_acl(error: Error) -> Status {
+    match stale(error) {
         _ if error == Error::InvalidOwner => Status::BADOWNER,
         Status::NOTSUPP => Status::ATTRNOTSUPP,
         status => status,
-    })
+    }
 }
 
 /// The result of a read or write that has failed. A deny mode refuses one without an open with LOCKED.

@@ -5,7 +5,7 @@ use files::{Caller, Name};
 use lease::AskedChange;
 
 use super::Compound;
-use super::data::{set_acl, to_set};
+use super::data::{refused_acl, set_acl, to_set};
 use super::listing::not_folder;
 use super::places::{name_of, stale};
 use crate::attributes::{Fattr, SIZE, change, fresh_change};
@@ -20,8 +20,8 @@ pub(super) async fn change_of(caller: &mut Caller<'_>, folder: &Inode) -> Result
     Ok(change(folder.attributes(caller).await.map_err(stale)?.stat.changed))
 }
 
-/// The mode with which a new entry is made. If an ACL follows, nobody but the owner may use the entry
-/// before that.
+/// The mode with which a new entry is made. If an ACL follows, nobody but the owner may use the
+/// entry before that. It fails for an ACL that the entry could not get.
 pub(super) async fn initial_mode(
     caller: &mut Caller<'_>,
     folder: &Inode,
@@ -30,9 +30,9 @@ pub(super) async fn initial_mode(
     attributes: &Fattr,
 ) -> Result<Option<u32>> {
     let mode = folder.mode_for_new(caller, new, mode, attributes.umask()).await?;
-    if attributes.acl()?.is_none() {
-        return Ok(mode);
-    }
+    let Some(acl) = attributes.acl()? else { return Ok(mode) };
+    Status::ATTRNOTSUPP.when(matches!(new, FileType::Special(_)))?;
+    folder.check_acl(caller, &acl).await.map_err(refused_acl)?;
     let usual = if new == FileType::Folder { 0o700 } else { 0o600 };
     Ok(Some(mode.unwrap_or(usual) & !0o077))
 }

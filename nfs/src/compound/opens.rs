@@ -99,8 +99,12 @@ impl Compound {
         // The client must learn of an open that the table has granted.
         self.check_length(REPLY_BYTES)?;
         let (mut before, mut created) = (None, None);
+        let mut is_made_before = false;
         let inode = if let Some(name) = &asked.name {
             let (folder, name) = (self.folder(caller).await?, name_of(name)?);
+            if asked.create.as_ref().is_some_and(|how| !how.guarded) {
+                is_made_before = self.made_before(caller, &folder, &name, (FileType::File, &[])).await?.is_some();
+            }
             match (folder.look_for(caller, &name).await?, &asked.create) {
                 (Some(found), None | Some(Creation { guarded: false, .. })) => match regular(found)?.record(caller).await {
                     Err(Error::File(FileError::NotFound)) => return Ok(false),
@@ -120,7 +124,7 @@ impl Compound {
             Status::INVAL.when(asked.create.is_some())?;
             self.regular(caller).await?
         };
-        let is_new = created.as_ref().is_some_and(|(_, is_new)| *is_new);
+        let is_new = is_made_before || created.as_ref().is_some_and(|(_, is_new)| *is_new);
         let part = match created {
             Some((part, _)) => part,
             None => match self.further_part(caller, &inode, &asked.owner, wanted).await {

@@ -109,9 +109,11 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
     if let Some(loan) = &mut loan {
         loan.open = None;
     }
-    let mut open = Open::new(Arc::clone(&created.open), tree.id, context.header.channel_sequence());
-    open.is_replayable_overwrite = may_be_replayed_overwrite && created.action != CreateAction::Created;
-    if let Err(status) = context.session()?.add_open(Arc::new(open)) {
+    let open = Arc::new(Open::new(Arc::clone(&created.open), tree.id, context.header.channel_sequence()));
+    if may_be_replayed_overwrite {
+        context.confirm_on_delivery(&open);
+    }
+    if let Err(status) = context.session()?.add_open(open) {
         // The session or the tree connect has ended meanwhile.
         if status == NtStatus::USER_SESSION_DELETED && created.open.is_kept() {
             // The table keeps the open when the session ends, and the client will reconnect or

@@ -1,4 +1,5 @@
-//! Answers a deletion, a rename or a link that Linux or a Mac repeats after a failover (docs/repeats.md).
+//! Answers a deletion, a rename or a link that Linux or a Mac repeats after a failover
+//! (docs/repeats.md).
 
 use std::sync::Arc;
 
@@ -21,11 +22,10 @@ pub(super) async fn was_done_before(
     share: &Arc<Share>,
     request: &CreateRequest<'_>,
 ) -> Result<bool, NtStatus> {
+    let Some(path) = path_of_entry(context, request) else { return Ok(false) };
     let may_create = !matches!(request.disposition, Some(CreateDisposition::Open | CreateDisposition::Overwrite));
     if may_create {
-        if let Ok(path) = names::path_for(&request.name, context.posix) {
-            context.begin_creation(share, &path)?;
-        }
+        context.begin_creation(share, &path)?;
         return Ok(false);
     }
     match change_of(context, request) {
@@ -34,9 +34,15 @@ pub(super) async fn was_done_before(
     }
 }
 
+/// None for a named stream, because a Mac changes one without the lock of its folder.
+fn path_of_entry(context: &Context, request: &CreateRequest<'_>) -> Option<SmbPath> {
+    let path = names::path_for(&request.name, context.posix).ok()?;
+    path.stream_name().is_none().then_some(path)
+}
+
 /// Runs after such a CREATE has made an entry. A failure must not cost the client its open.
 pub(super) async fn note_created(context: &mut Context, share: &Share, request: &CreateRequest<'_>) {
-    if let Ok(path) = names::path_for(&request.name, context.posix)
+    if let Some(path) = path_of_entry(context, request)
         && let Err(status) = context.forget_inherited_record(share, &path).await
     {
         tracing::debug!(?status, "cannot end the record of the last change in a new entry's folder");

@@ -5,16 +5,18 @@
 //! change in its folder after a reconnect, and equals the last one before.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use files::budget::{Charged, Kept};
 use files::{RepeatedChange, Share, SmbPath, SpecialFile, Waiter as _};
 use lease::RequestKey;
 use tenure_sdk::PendingCall;
-use tokio_util::sync::DropGuard;
+use tokio_util::sync::{CancellationToken, DropGuard};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64_with_seed};
 
 use super::Context;
 use crate::ntstatus::status;
+use crate::open::Open;
 use crate::wire::NtStatus;
 
 /// The memory of the task that waits for the delivery of one reply.
@@ -29,8 +31,8 @@ pub(super) struct Records {
     pub(super) recorded_slot: Option<u64>,
     /// The requests that end earlier records.
     pending_forgets: Vec<PendingCall>,
-    /// The wait for the delivery of the responses begins when this is dropped.
-    unsent: Option<DropGuard>,
+    /// The waits for the delivery of the responses begin when these are dropped.
+    unsent: Vec<DropGuard>,
 }
 
 impl Context {
@@ -74,7 +76,8 @@ impl Context {
         self.forget_inherited_record(share, path).await.map(|()| false)
     }
 
-    /// Gives the compound the key of a request with these words, if its client has room for a record.
+    /// Sets the compound's key from the `words` of its operation and paths. A client without room
+    /// for a record gets none.
     fn give_key(&mut self, slot: u64, words: impl IntoIterator<Item = String>) -> Result<(), NtStatus> {
         let session = self.session()?;
         let key = RequestKey { client: session.client, hash: hash_of(slot, words), slot, session: Some(session.id) };
@@ -94,7 +97,7 @@ impl Context {
     /// entry is made, because Linux opens an existing file without the folder's lock.
     pub(crate) async fn forget_inherited_record(&mut self, share: &Share, path: &SmbPath) -> Result<(), NtStatus> {
         let slot = self.slot_of(share, path)?;
-        // The record of a new special file is this request's own.
+        // A new special file has just put its own record into this slot, and that must stay.
         if self.compound.records.recorded_slot != Some(slot) && self.has_inherited_record(slot).await? {
             self.end_record(slot)
         } else {
@@ -105,15 +108,35 @@ impl Context {
     /// Runs before the frame's responses leave. It waits until the table has ended the earlier
     /// records, because the client's next request could otherwise count as their repeat.
     pub(crate) async fn finish_records(&mut self) {
-        let Records { memory, recorded_slot, pending_forgets, .. } = std::mem::take(&mut self.compound.records);
+        let Records { memory, recorded_slot, pending_forgets, unsent } = std::mem::take(&mut self.compound.records);
+        self.compound.records.unsent = unsent;
         for pending in pending_forgets {
             if let Err(error) = pending.finish().await {
                 tracing::debug!(%error, "the table has not confirmed the end of a change's record");
             }
         }
         if let (Some(slot), Some(memory), Some(session)) = (recorded_slot, memory, &self.session) {
-            self.compound.records.unsent = Some(session.slots.add(slot, &self.connection, &self.life.service, memory));
+            self.compound.records.unsent.push(session.slots.add(slot, &self.connection, &self.life.service, memory));
         }
+    }
+
+    /// Counts the open of an overwrite as unconfirmed until TCP has delivered this frame's responses.
+    pub(crate) fn confirm_on_delivery(&mut self, open: &Arc<Open>) {
+        open.is_unconfirmed_overwrite.store(true, Ordering::Relaxed);
+        let sent = CancellationToken::new();
+        self.compound.records.unsent.push(sent.clone().drop_guard());
+        let connection = Arc::clone(&self.connection);
+        let closed = open.closed.clone();
+        // A strong reference would delay the close of the file's descriptor.
+        let open = Arc::downgrade(open);
+        tokio::spawn(async move {
+            sent.cancelled().await;
+            if closed.run_until_cancelled(connection.await_delivery()).await == Some(true)
+                && let Some(open) = open.upgrade()
+            {
+                open.is_unconfirmed_overwrite.store(false, Ordering::Relaxed);
+            }
+        });
     }
 
     pub(crate) fn has_records(&self) -> bool {

@@ -2,8 +2,8 @@
 //! that the cluster knows (docs/repeats.md).
 //!
 //! Each file and folder that such a request makes gets a mark of its client and session. The client
-//! refuses a second creation itself while it knows the name. So a request for an entry with the mark
-//! of an earlier session is a repeat.
+//! refuses a second creation itself while it knows the name. So a request for an entry with the
+//! mark of an earlier session is a repeat.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::share::{Cost, Share};
 use crate::special::SpecialFile;
 use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions};
 
-/// So many bytes of a mark name the client and the user. The others name the session.
+/// The first bytes of a mark identify the client and the user. The rest identify the session.
 const CLIENT_BYTES: usize = 8;
 
 fn is_of_same_client(mark: &[u8; 16], found: &[u8]) -> bool {
@@ -78,8 +78,8 @@ impl Share {
                 return Err(Exists);
             }
             // A creator gets all rights, so the entry must not have gone to another user meanwhile.
-            let is_owner = share.allowed(&token, &entry, entry.above())?.contains(AccessMask::WRITE_DAC);
-            if !is_owner || share.is_read_only_for(&token) || !share.reaches(&entry.path()) {
+            let may_change_acl = share.allowed(&token, &entry, entry.above())?.contains(AccessMask::WRITE_DAC);
+            if !may_change_acl || share.is_read_only_for(&token) || !share.reaches(&entry.path()) {
                 return Err(Exists);
             }
             service.allows().then_some(()).ok_or(storage::Error::Unavailable)?;
@@ -107,8 +107,8 @@ impl Share {
         Ok(matches!(caller.last_changer(self, NameEvent::Given, &path).await, Changer::Itself | Changer::Unknown))
     }
 
-    /// Opens the special file that an earlier try of this request has made. None if its name is free
-    /// again, or has another entry.
+    /// Opens the special file that an earlier try of this request has made. None if its name is
+    /// free again, or has another entry.
     #[doc(hidden)]
     #[boxed]
     pub async fn open_special_as_repeat(

@@ -115,13 +115,23 @@ async fn finish_first_request(
 
 /// Refuses the replay of an overwrite whose first try may have emptied another file. The client has
 /// lost the open of that try, so no answer could give it that file.
-pub(in crate::create) async fn check_first_overwrite(caller: &Caller<'_>, wanted: &Wanted, open: &Open) -> Result<()> {
+pub(in crate::create) async fn refuse_second_overwrite(caller: &Caller<'_>, wanted: &Wanted, open: &Open) -> Result<()> {
     let Some(guid) = wanted.create_guid() else { return Ok(()) };
-    let request = (caller.session, guid);
+    let has_returned = caller.waiter.repeating_client().is_some_and(|client| client.previous.is_some());
+    let is_flagged = wanted.replay;
+    // A Mac repeats a CREATE without the replay flag.
+    if !(is_flagged || has_returned && caller.waiter.is_mac()) {
+        return Ok(());
+    }
+    let session = caller.session;
     let folder = Folder::beside(&open.key, open.handle.parent());
     let file = open.key.file;
     let path = open.handle.path().base().to_string();
-    if !caller.service.read_table(move |state| state.may_have_overwritten_other_file(request, folder, file, &path)).await? {
+    let is_second_file = move |state: &lease::State| {
+        state.has_overwritten_other_file(session, guid, file)
+            || is_flagged && state.may_have_overwritten_early(session, folder, file, &path)
+    };
+    if !caller.service.read_table(is_second_file).await? {
         return Ok(());
     }
     tracing::warn!(

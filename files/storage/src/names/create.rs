@@ -210,7 +210,7 @@ impl Volume {
         });
         let (id, bundle) = self.id_of_new(&opened, bundle)?;
         let handle = Handle::with_id(self.clone(), opened, (id, kind), place);
-        // The mark comes first, so that the next node can finish the entry if this one dies.
+        // The mark precedes the mode, so that every finished entry has it.
         if let Some(maker) = new.maker.filter(|_| bundle.is_none())
             && let Err(error) = handle.set_extra(Extra::Maker, &maker)
         {
@@ -225,7 +225,8 @@ impl Volume {
         // The umask or a default ACL has limited the mode that the request has asked for.
         let limited_mode = (u32::from(facts.stx_mode) | OWNER_EXECUTES) & permissions.mode & 0o777;
         let limited_mode = limited_mode | inherited_setgid(&facts);
-        // Some file systems store no sticky bit, and a folder still needs its owner's right to execute.
+        // Some file systems drop the sticky bit. A folder there still has to get its owner's right
+        // to execute.
         let lacks_execute = kind == Kind::Directory && limited_mode & !u32::from(facts.stx_mode) & OWNER_EXECUTES != 0;
         match (self.is_unix(), looks_unfinished(&facts) || lacks_execute && self.knows_unfinished_files()) {
             (true, true) => handle.finish_with_rights(rights, &facts, limited_mode)?,
@@ -238,7 +239,7 @@ impl Volume {
     }
 
     /// Locks a folder for a new entry. Where the lock comes from the table, it shares a log entry with the announcement.
-    pub(crate) fn lock_announced<'a>(&self, folder: &'a Directory, announce: Announce<'_>) -> Result<Changing<'a>> {
+    fn lock_announced<'a>(&self, folder: &'a Directory, announce: Announce<'_>) -> Result<Changing<'a>> {
         if !announce(folder.id) && !self.mount().locks_in_table() {
             return Err(Error::Unavailable);
         }

@@ -75,7 +75,7 @@ impl Volume {
         Ok((made, ChangedFolders::of(&[&parent])))
     }
 
-    /// Gives a special file the owners and the mode that its lost node has not set any more.
+    /// Sets the owners and the mode of a special file, as far as a lost node did not get to that.
     #[doc(hidden)]
     pub fn finish_special(&self, special: &Special, owners: Option<(u32, u32)>, mode: Option<u32>) -> Result<()> {
         let Some(owners) = owners else { return Ok(()) };

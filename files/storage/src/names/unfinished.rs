@@ -1,6 +1,8 @@
 //! A new file or folder has its name before its owner and ACL. Until then it is *unfinished*: it
-//! has the sticky bit, and its owner cannot execute it. That mode is of no use to anybody
+//! has the sticky bit, and its owner cannot execute it. Users hardly ever choose that mode
 //! (docs/repeats.md).
+
+use std::os::fd::AsFd;
 
 use super::directory::Directory;
 use super::name::Case;
@@ -10,7 +12,7 @@ use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::identity;
 use crate::metadata::stat::Kind;
-use crate::sys::{FileType, Statx};
+use crate::sys::{FileType, Statx, list_owned};
 use crate::volume::Volume;
 
 const STICKY: u32 = 0o1000;
@@ -43,10 +45,23 @@ pub(crate) fn looks_unfinished(facts: &Statx) -> bool {
     has_mode && (is_empty_file || identity::file_type(facts) == FileType::Directory)
 }
 
+/// Lists the folder through a copy of its descriptor. A node that is not root could not open an
+/// unfinished folder a second time.
+fn has_no_entries(folder: impl AsFd) -> Result<bool> {
+    let mut entries = list_owned(folder.as_fd().try_clone_to_owned()?)?;
+    entries.rewind();
+    for entry in entries {
+        if !matches!(entry?.file_name().to_bytes(), b"." | b"..") {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
 impl Directory {
     /// True if this folder is still unfinished, although the mount may have cached its `facts`.
     pub(super) fn is_unfinished(&self, facts: &Statx) -> Result<bool> {
-        Ok(looks_unfinished(facts) && looks_unfinished(&identity::synced_facts(self)?) && self.is_empty()?)
+        Ok(looks_unfinished(facts) && looks_unfinished(&identity::synced_facts(self)?) && has_no_entries(self)?)
     }
 }
 
@@ -94,7 +109,7 @@ impl Handle {
     fn looks_unfinished_now(&self) -> Result<bool> {
         match identity::synced_facts(&self.file) {
             Err(Error::NotFound) => Ok(false),
-            facts => Ok(looks_unfinished(&facts?) && (self.kind == Kind::File || self.as_directory()?.is_empty()?)),
+            facts => Ok(looks_unfinished(&facts?) && (self.kind == Kind::File || has_no_entries(&self.file)?)),
         }
     }
 }

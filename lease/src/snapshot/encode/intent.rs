@@ -16,7 +16,7 @@ pub(super) struct GrantedRecord {
     version: u32,
     #[prost(message, optional, tag = "2")]
     intent: Option<IntentRecord>,
-    /// Server, incarnation and sequence. Empty for a deletion that the table has ordered.
+    /// Server, incarnation and sequence. Empty for a record that the table has made itself.
     #[prost(uint64, repeated, tag = "3")]
     request: Vec<u64>,
     #[prost(uint64, optional, tag = "4")]

@@ -16,6 +16,7 @@ use crate::wire::{HeaderFlags, NtStatus, posix};
 const ACCESS_VALID: u32 = 0xF31F_01FF;
 /// Attributes that a client may ask for: FILE_ATTRIBUTE_VALID_FLAGS of Windows 10 (MS-FSCC 2.6). A file keeps only some of them.
 const ATTRIBUTES_VALID: u32 = 0x005A_FFB7;
+/// The mode of a new file whose repeated CREATE has lost its own.
 const PRIVATE_MODE: u32 = 0o600;
 /// Options about data, which a folder has not.
 const NOT_OF_FOLDERS: CreateOptions = CreateOptions::SEQUENTIAL_ONLY
