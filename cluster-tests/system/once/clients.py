@@ -45,6 +45,8 @@ Result = TypeVar("Result")
 PERSISTENT, PROTECTED_DACL, READ_CONTROL = 2, 0x9004, 0x20000
 UNCHECKED, EXCLUSIVE, DIRECTORY, SYMLINK = 0, 3, 2, 5
 ACL_ATTRIBUTE = 1 << 12
+# The modes of the empty file that Windows turns into a link.
+PLACEHOLDER = (MAY_WRITE | raw_smb.MAY_TOUCH | MAY_DELETE, SHARE_ALL, NEW, raw_smb.LINK_ITSELF)
 CLOSING = (raw_smb.CLOSE, struct.pack("<HH4x", 24, 0) + SAME_FILE)
 
 
@@ -220,12 +222,16 @@ class Windows(SmbClient):
         folder = self.request(lambda: [(raw_smb.CREATE, request)])[128:144]
         self.smb.close(folder)
 
-    def through_handle(self, name: str, modes: tuple[int, int, int, int], change: Callable[[bytes], tuple[int, bytes]]) -> None:
-        """Sends one request through a durable open."""
+    def keep_open(self, name: str, modes: tuple[int, int, int, int]) -> None:
+        """Makes `file` a durable open, which the client reconnects when it moves."""
         contexts = self.durable()
         self.file = self.smb.call(raw_smb.CREATE, create_request(self.path(name), modes, contexts))[128:144]
         again = {b"DH2C": self.file + contexts[b"DH2Q"][16:] + contexts[b"DH2Q"][4:8], b"RqLs": contexts[b"RqLs"]}
         self.reconnect = create_request(self.path(name), modes, again)
+
+    def through_handle(self, name: str, modes: tuple[int, int, int, int], change: Callable[[bytes], tuple[int, bytes]]) -> None:
+        """Sends one request through a durable open."""
+        self.keep_open(name, modes)
         self.request(lambda: [change(self.file)])
         self.smb.close(self.file)
         self.reconnect = b""
@@ -235,7 +241,7 @@ class Windows(SmbClient):
         self.through_handle("old", (MAY_READ | MAY_DELETE, SHARE_ALL, OPEN, 0), lambda file: (raw_smb.SET, setting(file, raw_smb.RENAME, name)))
 
     def symlink(self) -> None:
-        self.through_handle("new", (MAY_WRITE | raw_smb.MAY_TOUCH | MAY_DELETE, SHARE_ALL, NEW, raw_smb.LINK_ITSELF), turning_into_link)
+        self.through_handle("new", PLACEHOLDER, turning_into_link)
 
     def rotate(self) -> None:
         self.rename()

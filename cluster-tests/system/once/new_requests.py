@@ -10,9 +10,19 @@ from harness.cluster import AS_USER, EXPORTED, NODE_UID, Cluster, put
 from harness.host import equal, suspend, until
 from harness.raw import outcome
 from harness.raw_nfs import opaque, words
-from harness.raw_smb import MAY_WRITE, OPEN_OR_NEW
+from harness.raw_smb import DISPOSITION, MAY_WRITE, OPEN_OR_NEW
 
-from once.clients import ACL_ATTRIBUTE, UNCHECKED, Linux, NfsClient, Place
+from once.clients import (
+    ACL_ATTRIBUTE,
+    PLACEHOLDER,
+    UNCHECKED,
+    Linux,
+    Mac,
+    NfsClient,
+    Place,
+    Windows,
+    turning_into_link,
+)
 from once.sweep import NEXT, RIVAL, SHARES, VICTIM, Sweep
 
 # A node sees within this time that TCP has delivered a reply.
@@ -52,6 +62,35 @@ def check_tcp_has_delivered_the_first_reply() -> None:
         put(folder / "old", "second")
         client.move_to(NEXT)
         client.rename()
+
+
+def check_a_folder_that_serves_as_a_lock_is_made_once() -> None:
+    for kind in (Linux, Mac):
+        with Sweep() as cluster:
+            cluster.form(3)
+            put(cluster.open_share(PLACE.share, *SHARES[PLACE.share]) / PLACE.folder, None)
+            client = kind(PLACE)
+            client.mkdir()
+            time.sleep(DELIVERY_SEEN_SECONDS)
+            cluster.kill(VICTIM)
+            client.move_to(NEXT)
+            equal(outcome(client.mkdir), "NAME_COLLISION")
+
+
+def check_a_reconnected_handle_spares_the_link_of_another_client() -> None:
+    with Sweep() as cluster:
+        cluster.form(3)
+        folder = put(cluster.open_share(PLACE.share, *SHARES[PLACE.share]) / PLACE.folder, None)
+        client = Windows(PLACE)
+        client.keep_open("new", PLACEHOLDER)
+        client.smb.compound([turning_into_link(client.file)])
+        cluster.kill(VICTIM)
+        (folder / "new").unlink()
+        (folder / "new").symlink_to("other")
+        client.move_to(NEXT)
+        equal(outcome(client.smb.set, client.file, DISPOSITION, b"\1"), "ACCESS_DENIED")
+        equal(outcome(client.smb.compound, [turning_into_link(client.file)]), "ACCESS_DENIED")
+        equal(os.readlink(folder / "new"), "other")
 
 
 def check_linux_has_made_a_file_in_between() -> None:

@@ -132,10 +132,14 @@ impl Share {
             Ok((None, _)) | Err(Error::File(NotFound | PathNotFound)) => return Ok(None),
             Err(error) => return Err(error),
         };
-        // Another user may have replaced the file, so the open keeps only the rights to this one.
-        let access = AccessMask::from_bits_retain(before.access.0) & maximal;
+        // Another client may have replaced the file, so the open must not change it. WRITE_DATA
+        // only lets the client repeat the request that has made the file.
+        let reading = AccessMask::from_bits_retain(before.access.0) & AccessMask::FILE_GENERIC_READ;
+        let access = reading & maximal | AccessMask::WRITE_DATA;
         let wanted = Wanted::new(special.path.clone(), access, CreateDisposition::Open);
-        self.grant_special(caller, &wanted, special, maximal).await.map(Some)
+        let created = self.grant_special(caller, &wanted, special, access).await?;
+        created.open.note_found_by_name();
+        Ok(Some(created))
     }
 
     /// Opens a special file with the desired rights, if they are among the `maximal` ones.

@@ -27,12 +27,14 @@ pub(super) struct SeenSpecial {
     pub(super) stat: Stat,
     /// See [`Open::keep_placeholder`].
     placeholder: Option<Arc<Open>>,
+    /// A reconnect has found the file by its name, so it may be another client's.
+    is_found_by_name: bool,
 }
 
 impl SeenSpecial {
     fn new(mut special: Special, stat: Stat) -> SeenSpecial {
         special.above = Vec::new();
-        SeenSpecial { special: Arc::new(special), stat, placeholder: None }
+        SeenSpecial { special: Arc::new(special), stat, placeholder: None, is_found_by_name: false }
     }
 }
 
@@ -63,6 +65,17 @@ impl Open {
             }
             Some(_) | None => false,
         }
+    }
+
+    /// Keeps this open from replacing its special file, which may be another client's.
+    pub(crate) fn note_found_by_name(&self) {
+        if let Some(seen) = &self.special {
+            seen.lock().is_found_by_name = true;
+        }
+    }
+
+    fn refuse_if_found_by_name(&self) -> Result<()> {
+        if self.special.as_ref().is_some_and(|seen| seen.lock().is_found_by_name) { Err(AccessDenied.into()) } else { Ok(()) }
     }
 
     /// Takes the open that [`keep_placeholder`](Open::keep_placeholder) has kept.
@@ -158,6 +171,7 @@ impl Open {
     pub async fn turn_into(&self, caller: &mut Caller<'_>, file: SpecialFile) -> Result<Arc<Open>> {
         caller.audit_open(self, "create", None);
         self.check_reparse_change(caller)?;
+        self.refuse_if_found_by_name()?;
         self.follow_rename(caller).await;
         self.present_inode(caller).await?.require_removable(caller).await?;
         let (share, token, entry) = (Arc::clone(&self.share), Arc::clone(&caller.token), self.entry());
@@ -185,6 +199,7 @@ impl Open {
     pub async fn turn_into_plain(&self, caller: &mut Caller<'_>) -> Result<Arc<Open>> {
         caller.audit_open(self, "delete", None);
         self.check_reparse_change(caller)?;
+        self.refuse_if_found_by_name()?;
         let is_folder = self.stat(caller).await?.kind == Kind::Directory;
         self.remove_special(caller).await?;
         let wanted = self.wanted_again(if is_folder { CreateOptions::DIRECTORY_FILE } else { CreateOptions::empty() });

@@ -178,6 +178,12 @@ impl Service {
         Arc::clone(announced)
     }
 
+    /// True if this node has just made an entry in the folder, or is about to.
+    pub(crate) fn makes_files_in(&self, folder: Folder) -> bool {
+        let first = FolderAtPath { folder, path: Arc::default() };
+        self.creating.0.lock().range(first..).next().is_some_and(|(announced, _)| announced.folder == folder)
+    }
+
     fn end_if_idle(&self, folder: &FolderAtPath) -> bool {
         let mut folders = self.creating.0.lock();
         let is_idle = |known: &Arc<Announced>| Arc::strong_count(known) == 1 && known.used.lock().elapsed() >= KEPT_FOR;

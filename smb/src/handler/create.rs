@@ -9,6 +9,7 @@ mod respond;
 use std::sync::Arc;
 
 use files::{CreateAction, Created, Share};
+use tokio_util::sync::CancellationToken;
 
 use self::open::Refused;
 pub(super) use self::respond::without_file;
@@ -125,6 +126,12 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         return Err(status.into());
     }
     drop(loan);
+    if created.action == CreateAction::Created
+        && context.has_request_keys()
+        && let Some(voiding) = created.open.voiding_of_mark(&context.life.service)
+    {
+        context.after_delivery(CancellationToken::new(), voiding);
+    }
     if created.action == CreateAction::Created && context.has_request_keys() && context.is_of_returned_client() {
         Box::pin(repeats::note_created(context, share, &request)).await;
     }

@@ -120,21 +120,28 @@ impl Context {
         }
     }
 
-    /// Counts the open of an overwrite as unconfirmed until TCP has delivered this frame's responses.
+    /// Counts the open of an overwrite as unconfirmed until its client has the reply.
     pub(crate) fn confirm_on_delivery(&mut self, open: &Arc<Open>) {
         open.is_unconfirmed_overwrite.store(true, Ordering::Relaxed);
-        let sent = CancellationToken::new();
-        self.compound.records.unsent.push(sent.clone().drop_guard());
-        let connection = Arc::clone(&self.connection);
         let closed = open.closed.clone();
         // A strong reference would delay the close of the file's descriptor.
         let open = Arc::downgrade(open);
+        self.after_delivery(closed, async move {
+            if let Some(open) = open.upgrade() {
+                open.is_unconfirmed_overwrite.store(false, Ordering::Relaxed);
+            }
+        });
+    }
+
+    /// Runs a task once TCP has delivered this frame's responses, unless it is `needless` by then.
+    pub(crate) fn after_delivery(&mut self, needless: CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
+        let sent = CancellationToken::new();
+        self.compound.records.unsent.push(sent.clone().drop_guard());
+        let connection = Arc::clone(&self.connection);
         tokio::spawn(async move {
             sent.cancelled().await;
-            if closed.run_until_cancelled(connection.await_delivery()).await == Some(true)
-                && let Some(open) = open.upgrade()
-            {
-                open.is_unconfirmed_overwrite.store(false, Ordering::Relaxed);
+            if needless.run_until_cancelled(connection.await_delivery()).await == Some(true) {
+                task.await;
             }
         });
     }

@@ -18,7 +18,7 @@ use crate::create::{Created, Wanted};
 use crate::error::Result;
 use crate::open::Open;
 use crate::repeats::{Changer, NameEvent};
-use crate::service::Maker;
+use crate::service::{Maker, Service};
 use crate::share::{Cost, Share};
 use crate::special::SpecialFile;
 use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions};
@@ -158,6 +158,34 @@ fn is_untouched(entry: &Handle, kind: Kind) -> storage::Result<bool> {
 }
 
 impl Open {
+    /// The task that voids the mark on this new folder. The front end runs it once the client has
+    /// its reply. A close proves nothing here, because it comes in the compound of the CREATE.
+    #[doc(hidden)]
+    pub fn voiding_of_mark(&self, service: &Arc<Service>) -> Option<impl Future<Output = ()> + use<>> {
+        if self.kind() != Kind::Directory || !self.options.intersects(OF_LINUX | MAY_BE_REPEATED) {
+            return None;
+        }
+        let service = Arc::clone(service);
+        let share = Arc::clone(&self.share);
+        let key = self.key.clone();
+        let path = self.handle.path();
+        Some(async move {
+            // A folder with entries can keep its mark, so the copy of a tree costs no further call.
+            if service.makes_files_in(key.clone().into()) {
+                return;
+            }
+            let volume = share.volume.clone();
+            let file = key.clone();
+            let void = move || if service.allows() { overwrite_mark(&volume.open_known(&path, &file)?) } else { Ok(()) };
+            match share.run(Cost::Long, void).await {
+                Ok(()) | Err(storage::Error::NotFound | storage::Error::PathNotFound) => {}
+                Err(error) => {
+                    tracing::warn!(file = %key, %error, "cannot remove the client's mark from a new folder; after a failover that client could create it a second time")
+                }
+            }
+        })
+    }
+
     /// Voids the mark on a new file at its close, which proves that the client has had its
     /// answer. A file with data can keep the mark, because only an empty one counts.
     pub(crate) async fn void_own_mark(&self, caller: &mut Caller<'_>) {
