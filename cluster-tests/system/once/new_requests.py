@@ -163,6 +163,9 @@ def check_a_node_that_is_not_root_removes_an_unfinished_folder() -> None:
         left.chmod(0o1655)
         cluster.kill(VICTIM)
         until("another node has removed the folder", lambda: not left.exists())
+        put(top / "inheriting", None, 0o2777)
+        Linux(Place("alice", "windows", "inheriting", NEXT)).mkdir()
+        equal((top / "inheriting" / "new").stat().st_mode & 0o3100, 0o2100)
 
 
 def check_nfs_refuses_at_once_and_makes_nothing() -> None:

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::Service;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::share::{Cost, Share};
 
 /// How often the service looks again at doubts that remain, because their share is not served or has failed.
@@ -205,7 +205,13 @@ impl Service {
         let intent = Arc::clone(&doubt.intent);
         if intent.change == NameChange::Create && self.knows_unfinished_files() {
             match self.open_known(share, &intent.file, vec![Arc::clone(&intent.path)]).await {
-                Err(NotFound) => {}
+                Err(NotFound) => {
+                    let number = doubt.number;
+                    // The doubt comes up again, with the folder's new path.
+                    if self.read_table(move |state| state.may_have_moved(number, &intent)).await? {
+                        return Err(Error::Unavailable);
+                    }
+                }
                 folder => self.remove_unfinished_in(share, folder?).await?,
             }
             return Ok(false);

@@ -6,6 +6,7 @@ use super::Step;
 use crate::custody::Folder;
 use crate::id::{FileId, FileKey, OpenId, RequestId, Sequence, ServerId};
 use crate::intent::{Intent, NameChange, NewName, Settlement};
+use crate::levels::UNFINISHED_FILES_SINCE;
 use crate::limits::{CHANGE_KEPT, INTENT_AWAITED, LONG_TIMEOUT_MAX, path_bytes_max};
 use crate::state::{File, Granted, Keyed, Phase};
 
@@ -66,6 +67,22 @@ impl Step<'_> {
         }
         if let (NameChange::Rename(name), true) = (&intent.change, done) {
             self.renamed(&intent, name);
+            self.move_announcements(&intent, name);
+        }
+    }
+
+    /// Gives the intents to make files below a renamed folder their new paths. If their server is
+    /// lost, another one looks for its unfinished files there.
+    fn move_announcements(&mut self, rename: &Intent, name: &NewName) {
+        if !rename.is_folder || self.state.rule_level() < UNFINISHED_FILES_SINCE {
+            return;
+        }
+        for (number, granted) in self.state.announcements_moved_by(rename) {
+            let path = format!("{}{}", name.path, &granted.intent.path[rename.path.len()..]);
+            if path.len() <= path_bytes_max(self.state.rule_level()) {
+                let intent = Intent { path: path.into(), ..Intent::clone(&granted.intent) };
+                self.state.set_intent(number, Some(Granted { intent: intent.into(), ..granted }));
+            }
         }
     }
 

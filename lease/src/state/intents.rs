@@ -57,6 +57,8 @@ pub(crate) enum Role {
     Changing,
     /// The intent's server makes files in this folder.
     Creating,
+    /// The intent's server makes or has made files in a folder of the volume with this key.
+    CreatingOnVolume,
     /// No other server gets the promise with this key.
     Unpromised,
     /// A rename on the volume with this key changes the paths of all files below it.
@@ -158,6 +160,7 @@ impl Granted {
             return roles;
         }
         roles.push((file.behind(), Role::About));
+        roles.extend((*change == NameChange::Create).then(|| (hash_of_volume(file), Role::CreatingOnVolume)));
         if !self.stands() && !self.holds_in_doubt() {
             return roles;
         }
@@ -275,6 +278,21 @@ impl State {
         let is_lost_maker = |(_, granted): &(u64, &Granted)| granted.is_doubted() && granted.intent.change == NameChange::Create;
         let (_, granted) = self.intents_about(&key).find(is_lost_maker)?;
         Some(if self.is_quarantined(|| Scope::of_intent(&granted.intent)) { LostMaker::AwaitsFence } else { LostMaker::Fenced })
+    }
+
+    /// The intents to make files in the folder that this intent renames, or below it.
+    pub(crate) fn announcements_moved_by(&self, rename: &Intent) -> Vec<(u64, Granted)> {
+        let on_volume = self.intents_with(hash_of_volume(&rename.file), Role::CreatingOnVolume);
+        let moved =
+            on_volume.filter(|(_, granted)| granted.intent.path == rename.path || lies_below(&granted.intent.path, &rename.path));
+        moved.map(|(number, granted)| (number, granted.clone())).collect()
+    }
+
+    /// True if a folder's rename has changed the path of this intent since a server has read it, or
+    /// may be changing it.
+    #[doc(hidden)]
+    pub fn may_have_moved(&self, number: u64, known: &Intent) -> bool {
+        self.renames_folder_on(known.file.volume) || self.intent(number).is_some_and(|granted| granted.intent.path != known.path)
     }
 
     /// Notes that the maker of a file has reported it.

@@ -104,6 +104,24 @@ fn the_rename_of_a_folder_waits_for_an_undecided_change_below_it() {
     assert!(answers(&world.act(2, IntentCommand::Resolve { number, done: true }).1).contains(&Ok(Outcome::Clear)));
 }
 
+#[test]
+fn the_intent_to_make_files_follows_a_renamed_folder() {
+    let mut world = World::under(REQUEST_KEYS_SINCE);
+    for (number, path) in [(100, "d"), (101, "d\\below"), (102, "d2")] {
+        let intent = world.standing(1, Intent::create_in(file(number).into(), path.into()));
+        world.settle(1, intent, Settlement::Unknown);
+    }
+    let (number, before) = world.state.doubts().map(|(number, intent)| (number, Arc::clone(intent))).next().unwrap();
+    assert!(!world.state.may_have_moved(number, &before));
+    let name = crate::NewName::new("e".into(), FileId::from_u128(200), None);
+    let rename = world.standing(2, Intent::new(file(100), "d".into(), name.folder, NameChange::Rename(name)).of_folder(true));
+    assert!(world.state.may_have_moved(number, &before));
+    world.settle(2, rename, Settlement::Done);
+    world.check_snapshot();
+    assert!(world.state.may_have_moved(number, &before));
+    assert_eq!(world.state.doubts().map(|(_, intent)| &*intent.path).collect::<Vec<_>>(), ["e", "e\\below", "d2"]);
+}
+
 fn special_file(path: &str) -> Intent {
     let plan = PlannedSpecial { fingerprint: 9, owners: Some((0, 1001)), mode: Some(0o640), name_changes: 0 };
     Intent::make_special(file(100).into(), path.into(), plan)

@@ -1,6 +1,7 @@
 //! Making files and directories.
 
 use rustix::io::Errno;
+use rustix::process::{Gid, getegid, geteuid, getgroups};
 
 use super::directory::{self, Directory, OpenEntry};
 use super::name::{Case, Name};
@@ -15,6 +16,7 @@ use crate::handle::{Handle, Location};
 use crate::metadata::attributes::Attributes;
 use crate::metadata::bundle::{BUNDLED_DESCRIPTOR_BYTES_MAX, Bundle};
 use crate::metadata::extra::Extra;
+use crate::metadata::identity;
 use crate::metadata::record::Record;
 use crate::metadata::stat::{Kind, time_of};
 use crate::metadata::unix::{UnixChange, inherited_setgid};
@@ -129,7 +131,8 @@ impl Volume {
         }
         let permissions = permissions(&above)?;
         let asked_mode = permissions.mode & 0o777;
-        let first_mode = if self.knows_unfinished_files() { unfinished_mode(asked_mode) } else { asked_mode };
+        let is_marked = self.knows_unfinished_files() && (kind == Kind::File || chmod_keeps_setgid_in(&parent)?);
+        let first_mode = if is_marked { unfinished_mode(asked_mode) } else { asked_mode };
         let attempt = || lock.confirm().and_then(|()| make_entry(&parent, name, kind, Mode::from_raw_mode(first_mode)));
         let opened = match attempt() {
             // The mount may still have an entry that another node has removed.
@@ -250,6 +253,17 @@ impl Volume {
         lock.finish();
         Err(Error::Unavailable)
     }
+}
+
+/// False if a chmod would clear the setgid bit that a new folder inherits here. The kernel does
+/// that unless the node is root or is in the folder's group.
+fn chmod_keeps_setgid_in(parent: &Directory) -> Result<bool> {
+    if geteuid().is_root() {
+        return Ok(true);
+    }
+    let facts = identity::facts(parent)?;
+    let group = Gid::from_raw(facts.stx_gid);
+    Ok(inherited_setgid(&facts) == 0 || group == getegid() || getgroups()?.contains(&group))
 }
 
 fn make_entry(parent: &Directory, name: &Name, kind: Kind, mode: Mode) -> Result<OpenEntry> {
