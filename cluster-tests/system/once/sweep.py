@@ -119,7 +119,7 @@ class Result:
 class Sweep(Cluster):
     def __init__(self, storage: str = "local") -> None:
         self.mounts = [] if storage == "local" else KINDS[storage]()
-        super().__init__("[fence]\nceph = []" if storage == "ceph" else "", points=self.mounts and below(self.mounts))
+        super().__init__(points=self.mounts and below(self.mounts))
         if self.points:
             # The sweep looks at the folders through the mount of a node that lives.
             run("mount", "--bind", self.points[RIVAL - 1], self.root)
