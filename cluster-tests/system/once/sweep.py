@@ -136,6 +136,10 @@ class Sweep(Cluster):
         """The processes that a power cut ends beside the node."""
         return [*self.watchers(node), *pgrep("-f", f"^ceph-fuse -f {self.mounts[node - 1]}$")]
 
+    def await_fences(self) -> None:
+        """A new mount has no fence until its node has found the mount's session."""
+        until("Ceph can evict each mount", lambda: self.ask("doctor").count("Ceph evicts client.") == len(self.nodes))
+
     def restart(self, node: int, fault: Fault) -> None:
         """Starts a node again that this fault has ended."""
         if fault.kind is Kind.POWER:
@@ -169,6 +173,8 @@ class Play:
 
     def __init__(self, sweep: Sweep, share: str, row: Row, fault: Fault | None = None) -> None:
         self.sweep, self.share, self.row, self.fault = sweep, share, row, fault
+        if fault and fault.kind is Kind.POWER:
+            sweep.await_fences()
         self.folder = put(sweep.root / share / f"case{next(sweep.numbers)}", None)
         put(self.folder / "old", "first", 0o666)
         self.rival = row.kind(Place("bob", share, self.folder.name, RIVAL)) if row.rivalry else None
