@@ -19,7 +19,7 @@ fn the_table_remembers_the_file_of_an_unused_overwrite_that_it_closes() {
         let mut world = World::under(REQUEST_KEYS_SINCE);
         let first = world.session(1, 1, 1);
         let disposition = if created { Disposition::Keep } else { Disposition::Overwrite };
-        let open = world.open_id(1, Open { created, disposition, ..overwrite(first) });
+        let open = world.open_id(1, Open { disposition, created, ..overwrite(first) });
         if is_used {
             world.ask(1, Command::Operate { session: first, open, operation: Operation::Write { range: None } });
         }
