@@ -32,7 +32,8 @@ pub(crate) struct Open {
     mode: AtomicU32,
     /// Which channel it is used through.
     channel: Arc<ChannelSequence>,
-    /// Its CREATE is an overwrite that the client could replay, and TCP has not delivered the reply.
+    /// Its CREATE is an overwrite that the client could replay, and TCP has not delivered the
+    /// reply.
     pub(crate) is_unconfirmed_overwrite: AtomicBool,
 }
 

@@ -13,7 +13,8 @@ use crate::repeats::NameEvent;
 use crate::service::Maker;
 use crate::share::{Cost, Share};
 
-/// Below rule level 27 the server announces the folder of a special file, and reports it afterwards.
+/// Below rule level 27 the server announces the folder of a special file, and reports the file
+/// afterwards.
 pub(super) async fn add_special(
     caller: &mut Caller<'_>,
     share: &Arc<Share>,

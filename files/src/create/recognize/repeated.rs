@@ -180,7 +180,7 @@ impl Open {
             match share.run(Cost::Long, void).await {
                 Ok(()) | Err(storage::Error::NotFound | storage::Error::PathNotFound) => {}
                 Err(error) => {
-                    tracing::warn!(file = %key, %error, "cannot remove the client's mark from a new folder; after a failover that client could create it a second time")
+                    tracing::warn!(file = %key, %error, "cannot remove the client's mark from a new folder; after a failover that client could create it a second time");
                 }
             }
         })
