@@ -68,7 +68,7 @@ impl Share {
         if !marks_have_sessions && caller.last_changer(self, NameEvent::Given, &asked.path).await == Changer::ThisSession {
             return Err(Exists.into());
         }
-        let (share, token, service) = (Arc::clone(self), Arc::clone(&caller.token), Arc::clone(&caller.service));
+        let (share, token) = (Arc::clone(self), Arc::clone(&caller.token));
         let adopt = move || {
             let kind = if asked.options.contains(CreateOptions::DIRECTORY_FILE) { Kind::Directory } else { Kind::File };
             let entry = share.volume.open_for_request(&asked.path, asked.case())?.into_handle();
@@ -82,9 +82,6 @@ impl Share {
             if !may_change_acl || share.is_read_only_for(&token) || !share.reaches(&entry.path()) {
                 return Err(Exists);
             }
-            service.allows().then_some(()).ok_or(storage::Error::Unavailable)?;
-            // With this session's mark, no second request of the session gets the entry.
-            entry.change_extra(Extra::Maker, |now| if now == found { Ok(mark.to_vec()) } else { Err(Exists) })?;
             Ok(entry.id())
         };
         let maker = Maker::new(&caller.service, self, None);
@@ -96,7 +93,13 @@ impl Share {
             Err(storage::Error::NotFound) => {}
             Err(error) => return Err(error.into()),
         }
-        self.open_with(caller, Wanted { replay: true, ..wanted }, Some(maker)).await
+        let created = self.open_with(caller, Wanted { replay: true, ..wanted }, Some(maker)).await?;
+        // With this session's mark, no further request of the session gets the entry. The mark
+        // comes last, because the client tries again if the table has refused the open for now.
+        match created.open.run(caller, Cost::Long, move |entry| entry.set_extra(Extra::Maker, &mark)).await {
+            Ok(()) => Ok(created),
+            Err(error) => created.open.release(caller).await.and(Err(error.into())),
+        }
     }
 
     /// True if a node below rule level 27 may have made this request's special file.
