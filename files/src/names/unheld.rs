@@ -1,4 +1,5 @@
-//! Changes of names for which an older rule level has no intent that holds them.
+//! Changes names while the cluster is at an older rule level. The table then has no intent that
+//! keeps other clients from those names.
 
 use std::sync::Arc;
 

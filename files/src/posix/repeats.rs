@@ -85,7 +85,7 @@ impl Inode {
         let folder = self.entry.named().link().folder;
         let stand_in = Intent::id_of_name(folder, &self.path().to_string());
         match caller.service.change_for(request).await? {
-            // The table knows a new special file only by its name.
+            // The table records a new special file under an id that is derived from its name.
             Some(AskedChange::Done(file)) => return Ok(file == self.id() || file == stand_in),
             Some(AskedChange::InDoubt) if !caller.service.has_expiring_custody(&self.share.config()) => {}
             Some(_) | None => return Ok(false),

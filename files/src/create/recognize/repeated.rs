@@ -68,7 +68,8 @@ impl Share {
         if !marks_have_sessions && caller.last_changer(self, NameEvent::Given, &asked.path).await == Changer::ThisSession {
             return Err(Exists.into());
         }
-        let (share, token) = (Arc::clone(self), Arc::clone(&caller.token));
+        let share = Arc::clone(self);
+        let token = Arc::clone(&caller.token);
         let adopt = move || {
             let kind = if asked.options.contains(CreateOptions::DIRECTORY_FILE) { Kind::Directory } else { Kind::File };
             let entry = share.volume.open_for_request(&asked.path, asked.case())?.into_handle();
@@ -122,7 +123,9 @@ impl Share {
     ) -> Result<Option<Created>> {
         let wanted = wanted.checked(&self.config(), &caller.token)?;
         let path = self.spelled(caller, wanted.path.clone()).await?;
-        let (share, token, case) = (Arc::clone(self), Arc::clone(&caller.token), wanted.case());
+        let share = Arc::clone(self);
+        let token = Arc::clone(&caller.token);
+        let case = wanted.case();
         let find = move || {
             // The user must still be allowed to make the file, because its creator gets all rights.
             share.plan_special(&token, &path, file.clone())?;
