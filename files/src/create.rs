@@ -23,6 +23,7 @@ use storage::Stat;
 use tenure_boxed::boxed;
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::authorize::NOT_OF_READONLY;
 use self::grant::Decision;
 pub use self::recognize::Reconnecting;
 use self::resolve::Target;
@@ -36,7 +37,7 @@ use crate::open::Open;
 use crate::repeats::NameEvent;
 use crate::service::{Maker, NamesMark};
 use crate::share::Share;
-use crate::terms::{AccessMask, CreateAction, CreateOptions};
+use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions};
 
 /// How often an open is tried whose file comes or goes meanwhile.
 const TRIES_MAX: usize = 64;
@@ -134,10 +135,15 @@ impl Share {
         }
         let mut patience = Patience::default();
         for _ in 0..TRIES_MAX {
+            if !matches!(wanted.disposition, CreateDisposition::Open | CreateDisposition::Overwrite) {
+                caller.service.record_changes_at(&wanted.path).await;
+            }
             let mark = caller.service.names_mark();
             let (Some(target), _descriptors) = resolve::resolve(caller, self, &wanted, &maker).await? else { continue };
             if target.made {
                 caller.note_made(target.handle.id())?;
+                // Another client may have freed the path only during the lookup.
+                caller.service.record_changes_at(&wanted.path).await;
             } else {
                 // A client that has moved never learns of this open, so it would never close it.
                 caller.check_client_stays()?;

@@ -6,6 +6,7 @@
 
 mod early;
 
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -56,9 +57,22 @@ impl Service {
     /// Gives the table the early changes whose replies may be lost. False if that has failed.
     pub(crate) async fn record_unconfirmed_changes(&self) -> bool {
         let changes = self.table.with_custodian(|custodian, _| custodian.take_all_unconfirmed()).unwrap_or_default();
+        self.record_changes(changes).await
+    }
+
+    /// Gives the table the early changes that have freed a path, because a request gives that path
+    /// to a file. If this node died with their records, a repeat would take the new file.
+    pub(crate) async fn record_changes_at(&self, path: &(impl Display + Sync)) {
+        let changes = self.table.with_custodian(|custodian, _| custodian.take_unconfirmed_at(|| path.to_string()));
+        if let Some(changes) = changes.filter(|changes| !changes.is_empty()) {
+            Box::pin(self.record_changes(changes)).await;
+        }
+    }
+
+    async fn record_changes(&self, changes: Vec<Arc<Intent>>) -> bool {
         let records = changes.into_iter().map(|change| self.ask_about_repeat(RepeatCommand::NoteDone(change)));
         let recorded = futures::future::try_join_all(records).await;
-        recorded.inspect_err(|error| tracing::warn!(%error, "cannot record the last renames and removals before the stop")).is_ok()
+        recorded.inspect_err(|error| tracing::warn!(%error, "cannot record early renames and removals; a client could repeat one after a failover")).is_ok()
     }
 
     /// Records a removal together with the next request, which marks or closes its file.

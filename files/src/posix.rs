@@ -25,7 +25,7 @@ use identity::Token;
 use lease::{FileId, FileKey, OpenId};
 #[doc(hidden)]
 pub use storage::Window;
-use storage::{Handle, Object};
+use storage::{Attributes, Handle, Object};
 use tenure_boxed::boxed;
 
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
@@ -39,6 +39,7 @@ pub(crate) use self::versions::VersionPaths;
 use self::versions::VersionPlace;
 use crate::budget::Kept;
 use crate::caller::Caller;
+use crate::create::NOT_OF_READONLY;
 use crate::error::{Error, Result};
 use crate::names::Entry;
 use crate::open::Open;
@@ -221,19 +222,15 @@ impl Inode {
     }
 
     /// All that a user may do with it. It blocks.
-    fn allowed(&self, token: &Token) -> storage::Result<AccessMask> {
-        let own = match &self.entry {
-            Entry::File(handle) => self.share.allowed(token, handle, &self.above()?)?,
-            // The data of a pipe, socket or device never passes through the server, so its mode decides.
-            Entry::Special(special) => self.share.allowed_by_mode(token, special)?,
-        };
+    pub(crate) fn allowed(&self, token: &Token) -> storage::Result<AccessMask> {
+        let rights = self.share.rights(token, self.entry.named(), &self.above()?)?;
         let config = self.share.config();
         let of_view = match self.share.is_above_homes() {
             true if config.may_have_top(self.path().names()) => AccessMask::READ_ATTRIBUTES,
             false if self.version.is_none() => AccessMask::FILE_ALL,
             _ => AccessMask::FILE_GENERIC_READ | AccessMask::FILE_GENERIC_EXECUTE,
         };
-        Ok(own & of_view & config.allows(token))
+        Ok(rights & of_view)
     }
 
     /// The room that the caller has in this folder, or beside this file.
@@ -263,6 +260,12 @@ impl Inode {
                 allowed.set(AccessMask::EXECUTE, inode.may_look_up(token)?);
                 // A file's own ACL may allow its deletion.
                 allowed.set(AccessMask::DELETE_CHILD, allowed.intersects(AccessMask::DELETE_CHILD | AccessMask::WRITE_DATA));
+            }
+            if inode.file_type() == FileType::File
+                && allowed.intersects(NOT_OF_READONLY)
+                && inode.handle()?.stat_roughly()?.attributes.contains(Attributes::READONLY)
+            {
+                allowed.remove(NOT_OF_READONLY);
             }
             // An NFS client may read what it may run, so a denial of reading has to deny both.
             let is_execute_only = allowed.contains(AccessMask::EXECUTE) && !allowed.contains(AccessMask::READ_DATA);

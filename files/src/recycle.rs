@@ -4,7 +4,7 @@ mod expiry;
 mod renames;
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use identity::Token;
 use storage::{ChangedFolders, Handle, Kind, Link, Name, Pattern, Permit, SmbPath, ToBin, numbered};
@@ -29,6 +29,16 @@ pub struct Recycling {
     pub age: Option<Duration>,
     /// The deletion of a file is final if it has such a name, or lies in a folder that has.
     pub except: Vec<Pattern>,
+    /// A longer `age` from before an operator's change, and the time until which that counts.
+    #[doc(hidden)]
+    pub former: Option<(Option<Duration>, SystemTime)>,
+}
+
+impl Recycling {
+    /// The age that counts now.
+    pub(crate) fn present_age(&self) -> Option<Duration> {
+        self.former.filter(|(_, until)| SystemTime::now() < *until).map_or(self.age, |(age, _)| age)
+    }
 }
 
 /// True if this path may lead into a bin.

@@ -25,6 +25,8 @@ mod nfs_user;
 mod posix;
 mod private;
 mod smb_posix;
+mod special;
+mod standing;
 #[cfg(test)]
 mod tests;
 mod unix;
@@ -40,3 +42,4 @@ pub use kerberos_user::KerberosUser;
 pub(crate) use mode::OwnerChange;
 pub use nfs_acl::Ace;
 pub(crate) use private::OwnFolder;
+pub use standing::Standing;

@@ -141,3 +141,6 @@ pub const REQUEST_KEYS_SINCE: u32 = 27;
 /// From this rule level on every node knows a new file that has no owner or ACL yet.
 #[doc(hidden)]
 pub const UNFINISHED_FILES_SINCE: u32 = 27;
+/// From this rule level on every node delays the deletions of a shorter retention.
+#[doc(hidden)]
+pub const RETENTION_GRACE_SINCE: u32 = 27;

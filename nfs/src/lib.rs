@@ -30,6 +30,7 @@ mod open_files;
 mod recall;
 mod repeats;
 mod request;
+mod rights;
 mod roaming;
 mod server;
 mod session;

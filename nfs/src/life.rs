@@ -9,7 +9,7 @@ use files::{Caller, Error, Service, Share, ShareSpec, SilentWaiter, Waiter};
 use futures::{StreamExt, stream};
 use identity::domain::Domain;
 use identity::{Accounts, Token};
-use lease::{OpenId, Rejection, VolumeId};
+use lease::{ByteRange, OpenId, Rejection, VolumeId};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -30,6 +30,8 @@ const CLIENTS_MAX: usize = 16_384;
 const CLIENTS_PER_ADDRESS_MAX: usize = 8192;
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
 const WAITS_END_WITHIN: Duration = Duration::from_millis(200);
+/// How long a change of the catalog waits for the check of the clients' opens.
+const CHECKED_WITHIN: Duration = Duration::from_secs(2);
 /// The opens that the node closes at a time.
 const CLOSED_AT_ONCE: usize = 128;
 
@@ -160,14 +162,18 @@ impl Life {
     /// Closes these opens and delegations of a client without its request. Returns their files.
     pub(crate) async fn revoke(&self, client: &Client, goes: impl Fn(&Part) -> bool) -> Vec<lease::FileKey> {
         let (mut files, mut parts) = (Vec::new(), Vec::new());
-        {
+        let mut locks = Vec::new();
+        let closed = {
             let mut states = client.states.lock();
             let keys: Vec<OpenKey> =
                 states.opens.iter().filter(|(_, state)| state.parts.iter().any(&goes)).map(|(key, _)| key.clone()).collect();
-            for key in keys {
-                parts.extend(states.take_parts(&key, |_| true));
-                files.push(key.0);
+            for key in &keys {
+                locks.extend(states.locks_under(key).into_iter().map(|id| (key.0.clone(), id)));
+                parts.extend(states.take_parts(key, |_| true));
+                files.push(key.0.clone());
             }
+            // The table frees the locks only with the client's last open of the file.
+            locks.retain(|(file, _)| states.of_file(file).next().is_some());
             let delegated: Vec<Other> =
                 states.delegations.iter().filter(|held| goes(&held.part)).map(|held| held.part.other).collect();
             for held in delegated.iter().filter_map(|other| states.delegations.remove(other)) {
@@ -175,6 +181,17 @@ impl Life {
                 files.push(held.file);
             }
             states.lost.extend(parts.iter().map(|part| (part.other, Instant::now())));
+            keys
+        };
+        for key in &closed {
+            client.waits.lock().cancel_under(key);
+        }
+        for (file, id) in locks {
+            if let Err(error) =
+                self.service.unlock_range(file.clone(), client.owner(id.lock_owner()), ByteRange::new(0, u64::MAX)).await
+            {
+                tracing::warn!(%file, %error, "cannot free the locks of a closed NFS open; they stay until the client's last close of the file");
+            }
         }
         stream::iter(parts).for_each_concurrent(CLOSED_AT_ONCE, |part| self.close_quietly(client, part)).await;
         files
@@ -203,11 +220,12 @@ impl Life {
         None
     }
 
-    /// Closes the opens on shares that are no longer exported to their clients. Recalls the delegations on shares whose keys have changed,
-    /// because a client decides by itself who may open such a file.
+    /// Closes the opens that the present catalog would refuse. Recalls the delegations on shares
+    /// whose keys have changed, because a client decides by itself who may open such a file.
     pub(crate) async fn apply_changes(self: &Arc<Self>) {
         let now = shares_of(&self.service);
         let before = std::mem::replace(&mut *self.shares.lock(), now.clone());
+        let mut checks = Vec::new();
         for client in self.all_clients() {
             self.close_unexported(&client).await;
             // A mount below the share's new level cannot even close its files. The level of an
@@ -224,8 +242,14 @@ impl Life {
             for other in outdated {
                 self.recall(&client, other, true);
             }
-            // The host's name service may be slow, and the change must not wait for it.
-            tokio::spawn(self.ended.clone().run_until_cancelled_owned(Arc::clone(self).recall_if_users_changed(client)));
+            let life = Arc::clone(self);
+            checks.push(tokio::spawn(self.ended.clone().run_until_cancelled_owned(async move {
+                life.close_opens_without_rights(&client).await;
+                life.recall_if_users_changed(client).await;
+            })));
+        }
+        if timeout(CHECKED_WITHIN, futures::future::join_all(checks)).await.is_err() {
+            tracing::info!("the check of NFS clients' opens still waits for the host's name service or for the storage");
         }
     }
 

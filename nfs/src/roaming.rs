@@ -55,6 +55,7 @@ impl Life {
         let (life, client) = (Arc::clone(self), Arc::clone(client));
         tokio::spawn(self.ended.clone().run_until_cancelled_owned(async move {
             life.close_unexported(&client).await;
+            life.close_opens_without_rights(&client).await;
             life.recall_if_users_changed(client).await;
         }));
     }

@@ -22,6 +22,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::client::ClientId;
 use crate::credential::Credential;
 use crate::delegation::{Delegated, Delegations, Stage};
+use crate::rights::OpenUser;
 use crate::status::{Result, Status};
 use crate::xdr::{Reader, Writer};
 
@@ -119,16 +120,27 @@ pub(crate) struct Part {
     pub(crate) open: Option<Arc<Open>>,
     /// The sender of the OPEN. None if another node has made the open.
     pub(crate) opener: Option<Arc<Credential>>,
+    /// The opener, or after a failover the first sender that has used the open. None until then.
+    pub(crate) user: Option<OpenUser>,
 }
 
 impl Part {
     pub(crate) fn of(open: Arc<Open>, other: Other, (access, deny): (u32, u32)) -> Part {
-        Part { id: open.id, other, access, deny, share: open.share.config().share.get(), open: Some(open), opener: None }
+        Part {
+            id: open.id,
+            other,
+            access,
+            deny,
+            share: open.share.config().share.get(),
+            open: Some(open),
+            opener: None,
+            user: None,
+        }
     }
 
     /// An open of which the node knows only the id.
     pub(crate) fn unused(id: OpenId) -> Part {
-        Part { id, other: [0; 12], access: 0, deny: 0, share: 0, open: None, opener: None }
+        Part { id, other: [0; 12], access: 0, deny: 0, share: 0, open: None, opener: None, user: None }
     }
 
     pub(crate) fn rights(access: u32) -> AccessMask {

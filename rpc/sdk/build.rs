@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-const FILES: [&str; 18] = [
+const FILES: [&str; 19] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
@@ -21,6 +21,7 @@ const FILES: [&str; 18] = [
     "proto/tenure/v1/membership.proto",
     "proto/tenure/v1/traffic.proto",
     "proto/tenure/v1/management.proto",
+    "proto/tenure/v1/plan.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

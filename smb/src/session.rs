@@ -115,6 +115,8 @@ pub(crate) struct Tree {
     pub(crate) target: Target,
     /// The client was told to encrypt its requests on it, or has done so.
     pub(crate) encrypts: AtomicBool,
+    /// The user's standing when the opens of this tree connect were last checked. IPC$ has none.
+    pub(crate) standing: Mutex<Option<files::Standing>>,
     posix_share: OnceLock<Arc<Share>>,
     pub(crate) repeats: RepeatWindow,
     _charged: Charged,
@@ -197,6 +199,12 @@ impl Session {
     /// Who it is now, for access lists.
     pub(crate) fn token(&self) -> Arc<Token> {
         Arc::clone(&self.token.lock())
+    }
+
+    /// The token of the user who has logged on, even if the client has made the session anonymous.
+    pub(crate) fn logon_token(&self) -> Arc<Token> {
+        let token = self.token();
+        token.with_logon().nth(1).map_or_else(|| Arc::clone(&token), |user| Arc::new(user.clone()))
     }
 
     /// The client has logged on again. What is open stays as it was granted.
@@ -287,7 +295,12 @@ impl Session {
         }
         let id = self.tree_last.fetch_add(1, Ordering::Relaxed).checked_add(1).ok_or(NtStatus::INSUFFICIENT_RESOURCES)?;
         let (posix_share, repeats) = (OnceLock::new(), RepeatWindow::new());
-        let tree = Arc::new(Tree { id, target, posix_share, repeats, encrypts: AtomicBool::new(false), _charged: charged });
+        let standing = match &target {
+            Target::Disk(share) => Some(share.config().standing(&self.logon_token())).into(),
+            Target::Pipes(_) => None.into(),
+        };
+        let tree =
+            Arc::new(Tree { id, target, standing, posix_share, repeats, encrypts: AtomicBool::new(false), _charged: charged });
         trees.insert(id, Arc::clone(&tree));
         Ok(tree)
     }

@@ -58,7 +58,7 @@ def bins(permissions: str) -> None:
 
         # A file that is open outlasts its age.
         held = other.open(".recycle/alice/restored")
-        cluster.do("share", "set", "data", "recycle=2s", on=2)
+        cluster.do("share", "set", "data", "recycle=2s", "retention_grace=10s", on=2)
         until("the old file has gone", lambda: not list((top / ".recycle").glob("*/by-nfs")))
         equal(other.read(held), b"second")
         other.close(held)

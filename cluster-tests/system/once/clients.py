@@ -194,6 +194,13 @@ class SmbClient(Client):
         # Without any fault, too, the request can come between another client's mark for deletion and its close.
         patiently(lambda: self.write_file("old", NEW), "DELETE_PENDING")
 
+    def rename(self) -> None:
+        raise NotImplementedError
+
+    def rotate(self) -> None:
+        self.rename()
+        self.refill()
+
     def enter(self) -> None:
         """Makes a file in another client's new folder."""
         self.write_file("new/inside", NEW)
@@ -242,10 +249,6 @@ class Windows(SmbClient):
 
     def symlink(self) -> None:
         self.through_handle("new", PLACEHOLDER, turning_into_link)
-
-    def rotate(self) -> None:
-        self.rename()
-        self.refill()
 
 
 class ByPath(SmbClient):

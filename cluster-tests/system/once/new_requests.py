@@ -1,13 +1,14 @@
 """The cases that the sweep lacks. Above all, a new request is carried out although it equals one from before a failover."""
 
 import os
+import socket
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 from harness.cluster import AS_USER, EXPORTED, NODE_UID, Cluster, put
-from harness.host import equal, suspend, until
+from harness.host import PATIENCE, equal, run, suspend, until
 from harness.raw import outcome
 from harness.raw_nfs import opaque, words
 from harness.raw_smb import DISPOSITION, MAY_WRITE, OPEN_OR_NEW
@@ -119,6 +120,29 @@ def check_only_the_first_change_after_an_early_one_spares_a_newer_file() -> None
         client.rename()
         equal((folder / "new").read_text(), "first")
         client.rename()
+
+
+def check_a_repeat_spares_a_file_that_was_made_through_the_lost_node() -> None:
+    with Sweep() as cluster:
+        cluster.form(3)
+        folder = put(cluster.open_share("plain", *SHARES["plain"]) / "folder", None)
+        put(folder / "old", "first")
+        rival = Linux(Place("bob", "plain", "folder", VICTIM))
+        client = Linux(WITH_EARLY_ANSWERS)
+        client.use_folder()
+        # The node's packets to the client get lost, so TCP never delivers the reply.
+        port = client.smb.socket.getsockname()[1]
+        run("nft", f"table ip lost {{ chain input {{ type filter hook input priority 0; tcp dport {port} drop; }}; }}")
+        client.after = lambda: NEXT
+        renaming = cluster.calls.submit(client.rename)
+        until("the node has renamed the file", (folder / "new").exists)
+        until("the rival has made the name anew", lambda: outcome(rival.refill) == "OK")
+        cluster.kill(VICTIM)
+        client.before = lambda _: setattr(client, "after", lambda: None)
+        client.smb.socket.shutdown(socket.SHUT_RDWR)
+        renaming.result(PATIENCE)
+        run("nft", "delete table ip lost")
+        equal({entry.name: entry.read_text() for entry in folder.iterdir()}, {"new": "first", "old": "bob"})
 
 
 def check_an_earlier_file_is_renamed_after_an_early_change() -> None:

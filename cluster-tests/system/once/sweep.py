@@ -92,7 +92,7 @@ ROWS = [
     *rows(Linux, "create", "save", "mkdir", "symlink", "link", "rename", "remove"),
     *rows(Mac, "create", "mkdir", "symlink", "rename", "remove"),
     *rows(Windows, "create", "save", "create_private", "overwrite", "mkdir"),
-    Row(Windows, "overwrite", "rotate"),
+    *(Row(kind, "overwrite", "rotate") for kind in (Windows, Linux, Mac)),
     Row(Windows, "rename"),
     Row(Windows, "rename", "refill"),
     Row(Windows, "symlink"),
@@ -100,11 +100,12 @@ ROWS = [
     *(Row(kind, operation, stays_away=True) for kind in (NfsClient, Linux) for operation in ("mkdir", "symlink")),
 ]
 # Without `--faults` or `--rounds` the sweep has to end within 5 minutes. It then leaves out most
-# rows of a Mac, and those without a rival that also have a row with one.
+# rows of a Mac, the slow rotations, and the rows without a rival that also have a row with one.
 QUICK_ROWS = [
     row
     for row in ROWS
     if (row.rivalry or row.stays_away or row.operation not in RIVALS or row.kind is Windows)
+    and (row.kind is Windows or row.rivalry != "rotate")
     and (row.kind is not Mac or row.rivalry in ("mkdir", "refill"))
 ]
 

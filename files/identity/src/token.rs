@@ -1,6 +1,7 @@
 //! Who a session is, as access lists see him (MS-DTYP 2.5.2).
 
 use std::collections::BTreeSet;
+use std::hash::{Hash as _, Hasher};
 use std::sync::Arc;
 
 use super::auth::kerberos::Member;
@@ -93,6 +94,12 @@ impl Token {
     #[doc(hidden)]
     pub fn only_reads(&self) -> bool {
         self.only_reads
+    }
+
+    /// Hashes the SIDs and the ids, by which permissions judge the user.
+    #[doc(hidden)]
+    pub fn hash_identity(&self, hasher: &mut impl Hasher) {
+        (self.user.as_bytes(), &self.groups, self.uid, &self.gids).hash(hasher);
     }
 
     pub(crate) fn of_member(self, member: Arc<Member>, version: u64) -> Token {

@@ -17,6 +17,7 @@ use tokio_util::sync::DropGuard;
 use super::clients::Handover;
 use super::network::Network;
 use super::owned::OwnedAddress;
+use super::probe::PROBING;
 use super::{Pool, PoolAddress, RESET_AFTER};
 use crate::Listeners;
 
@@ -91,6 +92,7 @@ impl Holder<'_> {
         self.pool.until_in_use().await;
         let (service, mut drained) = (Arc::clone(&self.service), self.pool.drained.subscribe());
         let mut addresses = self.pool.addresses.subscribe();
+        let mut verdicts = self.pool.verdicts.subscribe();
         // The last offer with the index of its entry. None while its outcome is unknown.
         let mut entered = Some((AddressOffer::default(), 0));
         let mut network = Err(String::new());
@@ -101,6 +103,8 @@ impl Holder<'_> {
             let loans = loans.unwrap_or_default();
             // A process does not lose its capabilities, so a later error is a shortage that passes.
             network = block_in_place(Network::read).or_else(|why| network.map_err(|_| why));
+            self.pool.start_probes(network.as_ref().ok(), &self.lent_addresses().await);
+            verdicts.mark_unchanged();
             let is_drained = *drained.borrow_and_update();
             let before = std::mem::replace(&mut self.listed, Arc::clone(&addresses.borrow_and_update()));
             // An address with another prefix or interface is removed, and taken again in the next round.
@@ -130,9 +134,19 @@ impl Holder<'_> {
                 () = self.near.loans_change(seen.unwrap_or_default()), if seen.is_some() => {}
                 _ = drained.changed() => {}
                 _ = addresses.changed() => {}
+                _ = verdicts.changed() => {}
                 () = sleep(LOOK_EVERY) => {}
             }
         }
+    }
+
+    /// The addresses that the table has lent to any server. Empty if no probe depends on that.
+    async fn lent_addresses(&self) -> BTreeSet<IpAddr> {
+        if self.pool.addresses().iter().all(|address| self.pool.objection_to(address.ip).is_none()) {
+            return BTreeSet::new();
+        }
+        let read = self.near.read(|state| state.loans().map(|(address, ..)| address).collect());
+        timeout(LOOK_EVERY, read).await.ok().flatten().map(|(_, lent)| lent).unwrap_or_default()
     }
 
     /// The addresses that the node can take now. Operators are told why it cannot take the others.
@@ -155,12 +169,12 @@ impl Holder<'_> {
         let problem = |address: &PoolAddress| {
             let of_machine = network.as_ref().map_err(Clone::clone).and_then(|network| network.check(address)).err();
             let failure = self.failed.get(&address.ip).map(|(_, why)| why.clone());
-            Some((address.ip, of_machine.or(failure).or(of_node.map(str::to_owned))?))
+            Some((address.ip, of_machine.or(failure).or(of_node.or(self.pool.objection_to(address.ip)).map(str::to_owned))?))
         };
         let problems: BTreeMap<IpAddr, String> = self.listed.iter().filter_map(problem).collect();
         self.logged.retain(|ip, logged| problems.get(ip) == Some(logged));
         for (ip, problem) in &problems {
-            let expected = of_node == Some(problem) && (drained || self.begun.elapsed() < QUIET_FOR);
+            let expected = problem == PROBING || of_node == Some(problem) && (drained || self.begun.elapsed() < QUIET_FOR);
             if !expected && self.logged.insert(*ip, problem.clone()).is_none() {
                 tracing::warn!(%ip, "the node serves without this address of the pool: {problem}");
             }

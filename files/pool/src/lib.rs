@@ -13,6 +13,7 @@ mod holder;
 mod netlink;
 mod network;
 mod owned;
+mod probe;
 mod reports;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,6 +81,9 @@ pub struct Pool {
     /// The table may lend addresses to this server.
     offering: watch::Sender<bool>,
     problems: watch::Sender<BTreeMap<IpAddr, String>>,
+    /// The results of the probes for other machines with an address.
+    verdicts: watch::Sender<BTreeMap<IpAddr, probe::Verdict>>,
+    unprobed: Mutex<BTreeSet<IpAddr>>,
     holdings: watch::Sender<Holdings>,
     reported: Mutex<Reported>,
     channels: channels::Channels,
@@ -131,6 +135,8 @@ impl Pool {
             drained,
             offering,
             problems,
+            verdicts: watch::Sender::default(),
+            unprobed: Mutex::default(),
             holdings,
             reported,
             channels,

@@ -4,7 +4,7 @@
 //! The module `resolve` calls these functions, because it needs the ACL of a new file before it
 //! makes that file.
 
-use storage::{Attributes, Error, Handle, Kind, NewFile, Stat};
+use storage::{Attributes, Error, Handle, Kind, Named, NewFile, Stat};
 
 use super::Wanted;
 use crate::error::Result;
@@ -14,8 +14,9 @@ use crate::share::Share;
 use crate::terms::ea_format::NEED_EA;
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
 
-/// The rights that MAXIMUM_ALLOWED leaves out for a file that is READONLY (MS-FSA 2.1.5.1.2.1).
-const NOT_OF_READONLY: AccessMask = AccessMask::WRITE_DATA.union(AccessMask::APPEND_DATA).union(AccessMask::DELETE_CHILD);
+/// The rights that nobody has to a file that is READONLY (MS-FSA 2.1.5.1.2.1).
+pub(crate) const NOT_OF_READONLY: AccessMask =
+    AccessMask::WRITE_DATA.union(AccessMask::APPEND_DATA).union(AccessMask::DELETE_CHILD);
 
 /// What somebody may do with a file.
 #[derive(Debug, Clone, Copy)]
@@ -28,7 +29,7 @@ pub(super) struct Rights {
 
 /// All that somebody may do with a file below these folders, of what its share allows.
 pub(super) fn maximal(share: &Share, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> storage::Result<AccessMask> {
-    Ok(share.allowed(token, handle, above)? & share.config().allows(token))
+    share.rights(token, Named::File(handle), above)
 }
 
 /// Checks what is wanted of a file that is there.

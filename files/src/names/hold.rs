@@ -94,6 +94,9 @@ impl Share {
             intent.new_name().map_or_else(|| !caller.service.shares.recycles(self.volume.id()), |name| name.replaces.is_none());
         let cost = Cost::short_if(!syncs && !intent.is_folder && is_short);
         let service = Arc::clone(&caller.service);
+        if let Some((_, new_path)) = &given {
+            service.record_changes_at(new_path).await;
+        }
         let hold = if let By::Open(open) = by
             && let until = service.early_answer_limit(open)
             && service.table.with_custodian(|custodian, now| custodian.begin_change(&intent, now)) == Some(true)

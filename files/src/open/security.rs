@@ -118,8 +118,7 @@ impl Open {
     /// descriptor.
     async fn set_as_linux_means(&self, caller: &mut Caller<'_>, parts: SecurityInformation, sent: &Descriptor) -> Result<bool> {
         let (share, token, access) = (Arc::clone(&self.share), Arc::clone(&caller.token), self.access);
-        let mut owners = if self.has_posix_extensions() { sent.posix_change(parts) } else { sent.linux_owners(parts) };
-        owners.mode = owners.mode.map(|mode| share.mode_for_smb(&token, mode, self.handle.file_kind()));
+        let owners = if self.has_posix_extensions() { sent.posix_change(parts) } else { sent.linux_owners(parts) };
         if owners != OwnerChange::default() {
             let chown = move |handle: &Handle| match share.check_owner_change(&token, handle, access, owners) {
                 Ok(()) => share.change_owners(&token, handle, owners),

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use identity::Token;
-use identity::unix::NOBODY;
 use lease::FileId;
 use storage::{Handle, Stat, Times};
 use tenure_boxed::boxed;
@@ -101,9 +100,7 @@ impl Inode {
                 let (stat, on_host) = handle.stat_as_on_host()?;
                 (stat, if is_unix { on_host } else { self.share.owners_and_mode(handle, &self.above()?)? })
             }
-            Entry::Special(link) => {
-                (link.stat, if is_unix { (link.owners.0, link.owners.1, link.mode) } else { (NOBODY, NOBODY, 0o777) })
-            }
+            Entry::Special(link) => (link.stat, self.share.owners_and_mode_of_special(link)),
         };
         // One link tells `find` that the number of subfolders is unknown.
         let (mode, stat) = if self.is_snapshot_list() { (mode & 0o555, Stat { links: 1, ..stat }) } else { (mode, stat) };
@@ -142,10 +139,12 @@ impl Inode {
         self.run(caller, Cost::Short, move |inode, token| inode.check_setting(token, new)).await?;
         if let Entry::Special(link) = &self.entry {
             let (volume, changed) = (self.share.volume.clone(), Arc::clone(link));
-            // With Windows permissions a special file has neither owner nor mode.
             let mut change = storage::UnixChange::default();
-            if volume.is_unix() {
-                (change.uid, change.gid, change.mode) = (new.uid, new.gid, new.mode);
+            if self.share.keeps_special_owners() {
+                // The setuid, setgid and sticky bits mean nothing on a special file.
+                change.mode = new.mode.map(|mode| mode & 0o777);
+                change.uid = new.uid;
+                change.gid = new.gid;
             }
             return self.change_in_folder(caller, link.parent, move || volume.change_special(&changed, &change, new.times())).await;
         }
@@ -166,7 +165,9 @@ impl Inode {
             Entry::File(_) if allowed.is_empty() && is_owner.is_some() => return Err(FileError::AccessDenied.into()),
             Entry::File(handle) => self.share.check_owner_change(token, handle, allowed, new.owners())?,
             Entry::Special(link) if is_owner.is_some() => self.share.check_unix_change(token, link.owners, new.owners())?,
-            Entry::Special(_) => return self.check_removable(token),
+            Entry::Special(link) => {
+                return self.check_removable(token).and_then(|()| self.share.check_special_owner(token, link, new.owners()));
+            }
         }
         let times = || [new.accessed, new.written].into_iter().flatten();
         match is_owner {

@@ -12,7 +12,7 @@ use crate::error::{Error, Result};
 use crate::names::{By, Entry, Retry};
 use crate::open::clear_vetoed;
 use crate::share::Cost;
-use crate::terms::{AccessMask, FileError, Kind, Name};
+use crate::terms::{AccessMask, FileError, Name};
 
 impl Inode {
     /// Fails if this user may change nothing on the share.
@@ -51,19 +51,10 @@ impl Inode {
 
     /// Fails unless a user may take this entry's name. It blocks.
     pub(super) fn check_removable(&self, token: &Token) -> Result<()> {
-        let is_allowed = match (&self.entry, self.share.actor(token)?) {
-            (Entry::File(handle), _) => {
-                self.share.check_unlink(token, handle)?;
-                self.allowed(token)?.contains(AccessMask::DELETE)
-            }
-            (Entry::Special(link), Some(actor)) => actor.may_unlink(&link.above, link.owners.0),
-            // A special file has no ACL, so an NFS user who may make one in its folder may delete
-            // it.
-            (Entry::Special(link), None) => {
-                self.share.may_add(token, &link.above, Kind::File)?
-                    && (self.share.view.uses_handles || self.share.may_delete_any(token, &link.above))
-            }
-        };
+        if let Entry::File(handle) = &self.entry {
+            self.share.check_unlink(token, handle)?;
+        }
+        let is_allowed = self.allowed(token)?.contains(AccessMask::DELETE);
         if is_allowed { Ok(()) } else { Err(FileError::AccessDenied.into()) }
     }
 

@@ -48,16 +48,14 @@ impl Share {
         file: SpecialFile,
     ) -> storage::Result<(Inode, NewSpecial)> {
         let (folder, name) = (self.folder_toward(token, path)?, path.file_name().ok_or(FileError::AccessDenied)?);
-        let is_device = matches!(file.kind, storage::SpecialKind::Character(..) | storage::SpecialKind::Block(..));
-        if self.is_read_only_for(token)
-            || self.check_special_kind(token, file.kind).is_err()
-            || is_device && self.lends_ids_to(token)
-        {
+        if self.is_read_only_for(token) || self.check_special_kind(token, file.kind).is_err() {
             return Err(FileError::AccessDenied);
         }
-        let usual = self.new_file(token, &folder.check_adding(token, name, Kind::File)?, Kind::File, None)?;
-        // Linux sends no mode with a special file, so the share's masks decide.
-        let (owners, mode) = (usual.rights.uid.zip(usual.rights.gid), usual.rights.mode.map(|mode| mode & 0o666));
+        let above = folder.check_adding(token, name, Kind::File)?;
+        let owners = self.new_special_owners(token, &above)?;
+        // Linux sends no mode with a special file, so the share's masks or the folder's ACL decide.
+        let usual = if self.volume.is_unix() { self.new_file(token, &above, Kind::File, None)?.rights.mode } else { Some(0o666) };
+        let mode = usual.map(|mode| mode & 0o666);
         Ok((folder, NewSpecial { kind: file.kind, target: file.target, owners, mode }))
     }
 
@@ -93,7 +91,7 @@ impl Share {
             match self.acts_as_owner(token, special.owners.0)? {
                 Some(true) => AccessMask::FILE_ALL.difference(AccessMask::DELETE),
                 Some(false) => reading,
-                None => reading & self.inherited_rights(token, &special.above),
+                None => reading & inode.allowed(token)?,
             }
         };
         Ok(rights & self.config().allows(token))

@@ -8,7 +8,7 @@ use lease::Rejection;
 use storage::Error::{NotEmpty, NotFound, PathNotFound};
 use storage::{BinContents, Handle, Kind, Name, Object, SmbPath, Volume};
 
-use super::is_of_bins;
+use super::{Recycling, is_of_bins};
 use crate::caller::{Caller, SilentWaiter};
 use crate::error::{Error, Result};
 use crate::names::{By, Entry};
@@ -24,7 +24,8 @@ impl Share {
         for bin in caller.run(self, Cost::Long, move || possible_bins(&volume, &config.top)).await? {
             // Of several shares with this folder, the one that keeps files longest decides.
             let shares = caller.service.shares.with_top(self.volume.id(), &bin.names()[..bin.names().len() - 2]);
-            let ages: Option<Vec<Duration>> = shares.iter().filter_map(|share| share.recycle.as_ref()).map(|own| own.age).collect();
+            let ages: Option<Vec<Duration>> =
+                shares.iter().filter_map(|share| share.recycle.as_ref()).map(Recycling::present_age).collect();
             if let Some(age) = ages.into_iter().flatten().max() {
                 outcome = outcome.and(unless_in_use(self.empty_bin(caller, bin, age).await));
             }
@@ -106,8 +107,10 @@ impl Share {
 
     /// Removes one entry as a client would, so that leases break and a file that is in use stays.
     async fn remove_expired(self: &Arc<Self>, caller: &mut Caller<'_>, path: SmbPath, age: Duration) -> Result<()> {
-        let (volume, is_wanted) =
-            (self.volume.clone(), self.config().recycle.as_ref().is_some_and(|now| now.age.is_some_and(|now| now <= age)));
+        let (volume, is_wanted) = (
+            self.volume.clone(),
+            self.config().recycle.as_ref().is_some_and(|now| now.present_age().is_some_and(|now| now <= age)),
+        );
         // Another file may have the name by now.
         let open = move || match volume.open_exact(&path)? {
             Object::File(handle) if handle.has_expired(age)? => Ok(Some(Entry::File(handle.into()))),

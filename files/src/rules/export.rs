@@ -42,8 +42,8 @@ impl FromStr for NfsSecurity {
     }
 }
 
-/// The users that an export maps to the anonymous user.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The users that an export maps to the anonymous user, from none to all.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Squash {
     Off,
     Root,
@@ -79,6 +79,13 @@ impl ExportOptions {
             }
         }
         Some(if squashes_all { ExportOptions { squash: Some(Squash::All), ..options } } else { options })
+    }
+
+    /// True if a client may get a right with these options that it lacks with the others.
+    pub fn may_allow_more_than(self, other: ExportOptions) -> bool {
+        let squash = |options: ExportOptions| options.squash.unwrap_or(Squash::Root);
+        let has_other_ids = (self.anonymous_uid, self.anonymous_gid) != (other.anonymous_uid, other.anonymous_gid);
+        other.read_only && !self.read_only || squash(self) < squash(other) || has_other_ids
     }
 
     /// The uid under which a client's user acts.

@@ -3,7 +3,7 @@
 use identity::Token;
 use lease::FileId;
 use storage::Error::AccessDenied;
-use storage::{Extra, Handle, Kind, SmbPath, UnixRights};
+use storage::{Extra, Handle, Kind, Named, SmbPath, UnixRights};
 
 use super::{Descriptor, file};
 use crate::share::Share;
@@ -21,7 +21,17 @@ fn require(is_allowed: bool) -> storage::Result<()> {
 }
 
 impl Share {
-    /// All that a user may do with an open file below these folders.
+    /// All that a user may do with an entry below these folders, by its permissions and by the
+    /// share's keys. Both protocols ask here, with and without an open.
+    pub(crate) fn rights(&self, token: &Token, entry: Named<'_>, above: &[Vec<u8>]) -> storage::Result<AccessMask> {
+        let by_permissions = match entry {
+            Named::File(handle) => self.allowed(token, handle, above)?,
+            Named::Special(special) => self.allowed_on_special(token, special)?,
+        };
+        Ok(by_permissions & self.config().allows(token))
+    }
+
+    /// All that the permissions let a user do with an open file below these folders.
     pub(crate) fn allowed(&self, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> storage::Result<AccessMask> {
         let own = [handle.extra(Extra::SecurityDescriptor)?];
         let allowed = match self.actor(token)? {
@@ -37,12 +47,12 @@ impl Share {
     }
 
     /// True for root of an NFS client, unless the export squashes it. No ACL binds that user.
-    fn is_trusted_root(&self, token: &Token) -> bool {
+    pub(super) fn is_trusted_root(&self, token: &Token) -> bool {
         self.view.uses_handles && token.uid() == Some(0)
     }
 
     /// The folders above a file that each request has to traverse.
-    fn on_the_way<'a>(&self, above: &'a [Vec<u8>]) -> &'a [Vec<u8>] {
+    pub(super) fn on_the_way<'a>(&self, above: &'a [Vec<u8>]) -> &'a [Vec<u8>] {
         self.view.folders_to_traverse().and_then(|count| above.get(..count)).unwrap_or(above)
     }
 

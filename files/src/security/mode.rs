@@ -31,8 +31,14 @@ impl Share {
         }
         let descriptor =
             Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?).completed(&self.config(), above, handle.kind());
-        let (uid, gid) = (self.number_of(&descriptor.owner, true), self.number_of(&descriptor.group, false));
-        Ok((if descriptor.owner == ADMINISTRATORS { 0 } else { uid }, gid, descriptor.mode(handle.kind())))
+        let (uid, gid) = self.owners_in(&descriptor);
+        Ok((uid, gid, descriptor.mode(handle.kind())))
+    }
+
+    /// The uid of a descriptor's owner, and the gid of its group.
+    pub(super) fn owners_in(&self, descriptor: &Descriptor) -> (u32, u32) {
+        let uid = if descriptor.owner == ADMINISTRATORS { 0 } else { self.number_of(&descriptor.owner, true) };
+        (uid, self.number_of(&descriptor.group, false))
     }
 
     /// The uid or the gid of a SID, or else that of nobody.
@@ -44,12 +50,6 @@ impl Share {
 
     pub(super) fn sid_for(&self, id: UnixId) -> Vec<u8> {
         self.view.ids.as_ref().and_then(|ids| ids.sid_in_catalog(id)).unwrap_or_else(|| id.sid()).as_bytes().to_vec()
-    }
-
-    /// The rights that the mode of a special file gives. With Windows permissions it has no owner, and is open to all.
-    pub(crate) fn allowed_by_mode(&self, token: &Token, special: &storage::Special) -> storage::Result<AccessMask> {
-        let rights = UnixRights { uid: special.owners.0, gid: special.owners.1, mode: special.mode, ..UnixRights::default() };
-        Ok(self.actor(token)?.map_or(AccessMask::FILE_ALL, |actor| actor.allowed(&rights, &special.above)))
     }
 
     /// True if a user may do what Unix leaves to the owner of a file. None with Windows permissions.
@@ -93,6 +93,7 @@ impl Share {
                 self.check_unix_change(token, (rights.uid, rights.gid), change).map_err(|_| storage::Error::AccessDenied)?;
                 let is_member = actor.acts_in(gid.unwrap_or(rights.gid));
                 let mode = mode.map(|mode| if is_member { mode } else { mode & !SETGID });
+                let mode = mode.map(|mode| self.without_lent_ids(token, mode, handle.file_kind()));
                 let acls = mode.and_then(|mode| acls_for_chmod(&rights, mode));
                 Ok(UnixChange { uid, gid, mode, acls, is_exact: true, ..UnixChange::default() })
             });

@@ -44,6 +44,7 @@ impl Share {
         mode: Option<u32>,
     ) -> storage::Result<NewFile> {
         if let Some(actor) = self.actor(token)? {
+            let mode = mode.map(|mode| self.without_lent_ids(token, mode, kind));
             return self.unix_new(&actor, &last_of(folders)?, kind, None, OwnerChange { mode, ..OwnerChange::default() });
         }
         let group = token.gids().first().map(|gid| self.sid_for(UnixId::Group(*gid))).unwrap_or_default();
@@ -99,13 +100,8 @@ impl Share {
     /// of every machine that mounts the file system.
     pub(crate) fn check_special_kind(&self, token: &Token, kind: storage::SpecialKind) -> crate::Result<()> {
         let is_device = matches!(kind, storage::SpecialKind::Character(..) | storage::SpecialKind::Block(..));
-        if is_device && self.acts_as_owner(token, 0)? != Some(true) { Err(crate::Error::NotPrivileged) } else { Ok(()) }
-    }
-
-    /// The owners of a new special file. None with Windows permissions.
-    pub(crate) fn new_special_owners(&self, token: &Token, folders: &[Vec<u8>]) -> storage::Result<Option<(u32, u32)>> {
-        let rights = self.new_file(token, folders, Kind::File, None)?.rights;
-        Ok(rights.uid.zip(rights.gid))
+        let is_refused = is_device && (self.acts_as_owner(token, 0)? != Some(true) || self.lends_ids_to(token));
+        if is_refused { Err(crate::Error::NotPrivileged) } else { Ok(()) }
     }
 
     /// With Unix permissions: the mode to ask for in a folder. Inheritable permissions go before

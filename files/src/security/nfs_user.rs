@@ -15,7 +15,7 @@ use tenure_boxed::boxed;
 use super::host::ask_host;
 use super::ids::{Ids, Mapped, own_ids};
 use crate::error::{Error, Result};
-use crate::rules::ShareSpec;
+use crate::rules::{ShareSpec, names};
 use crate::share::Share;
 
 /// How long an answer of the host's name service counts. Each request of a client would ask again.
@@ -84,6 +84,25 @@ impl Ids {
         ask_host(ask).await
     }
 
+    /// The token of a uid, with each SID of the share's lists that stands for it. `squash` maps
+    /// each gid.
+    async fn listed_token(&self, config: &ShareSpec, uid: u32, gids: &[u32], squash: impl Fn(u32) -> u32) -> Result<Token> {
+        let group = |gid: u32| UnixId::Group(squash(gid));
+        let mut ids: Vec<UnixId> = [UnixId::User(uid)].into_iter().chain(gids.iter().copied().map(group)).collect();
+        if gids.len() > AUTH_SYS_GROUPS {
+            let on_host = Box::pin(remembered(&ids[0].sid(), user_with_uid(uid))).await?;
+            ids.extend(on_host.ids.iter().filter(|id| !id.is_user()).map(|id| group(id.number())));
+        }
+        let token = self.token_of(&ids);
+        let listed = config.write.iter().chain(&config.allow).chain([&config.deny_write, &config.read, &config.deny]).flatten();
+        let unmatched: Vec<&Sid> = listed.filter(|sid| !token.is(sid.as_bytes())).collect();
+        if unmatched.is_empty() {
+            return Ok(token);
+        }
+        let matching = Box::pin(self.matching(config, unmatched, (uid, &ids))).await?;
+        Ok(matching.iter().fold(token, Token::with_group))
+    }
+
     /// Those of these SIDs that stand for a user who has the ids only on the host, as an SMB session of that user would.
     async fn matching(&self, config: &ShareSpec, listed: Vec<&Sid>, (uid, ids): (u32, &[UnixId])) -> Result<Vec<Sid>> {
         let user = remembered(&ids[0].sid(), user_with_uid(uid)).await?;
@@ -146,19 +165,15 @@ impl Share {
     pub async fn nfs_user_at(&self, client: Option<IpAddr>, uid: u32, gids: &[u32]) -> Result<Token> {
         let (config, accounts) = (self.config(), self.view.ids.as_ref().ok_or(Error::Unavailable)?);
         let options = config.export_options(client);
-        let (uid, group) = (options.uid(uid), |gid: u32| UnixId::Group(options.gid(gid)));
-        let mut ids: Vec<UnixId> = [UnixId::User(uid)].into_iter().chain(gids.iter().copied().map(group)).collect();
-        if gids.len() > AUTH_SYS_GROUPS {
-            let on_host = Box::pin(remembered(&ids[0].sid(), user_with_uid(uid))).await?;
-            ids.extend(on_host.ids.iter().filter(|id| !id.is_user()).map(|id| group(id.number())));
+        let mut token = accounts.listed_token(&config, options.uid(uid), gids, |gid| options.gid(gid)).await?;
+        let mut only_reads = options.read_only;
+        let has_restrictions = [&config.deny, &config.deny_write, &config.read].iter().any(|list| !list.is_empty());
+        if options.squashes(uid) && has_restrictions {
+            // The lists that take rights away go on binding the user whom the client names.
+            let claimed = Box::pin(accounts.listed_token(&config, uid, gids, |gid| gid)).await?;
+            token = config.deny.iter().filter(|sid| claimed.is(sid.as_bytes())).fold(token, Token::with_group);
+            only_reads |= names(&config.deny_write, &claimed) || names(&config.read, &claimed);
         }
-        let token = if options.read_only { accounts.token_of(&ids).for_reading() } else { accounts.token_of(&ids) };
-        let listed = config.write.iter().chain(&config.allow).chain([&config.deny_write, &config.read, &config.deny]).flatten();
-        let unmatched: Vec<&Sid> = listed.filter(|sid| !token.is(sid.as_bytes())).collect();
-        if unmatched.is_empty() {
-            return Ok(token);
-        }
-        let matching = Box::pin(accounts.matching(&config, unmatched, (uid, &ids))).await?;
-        Ok(matching.iter().fold(token, Token::with_group))
+        Ok(if only_reads { token.for_reading() } else { token })
     }
 }

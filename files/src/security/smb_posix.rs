@@ -1,9 +1,8 @@
-//! Modes and owners for SMB clients with the POSIX extensions, and the descriptors of special
-//! files.
+//! Modes and owners for SMB clients with the POSIX extensions.
 
 use identity::Token;
 use identity::unix::{NOBODY, UnixId};
-use storage::{Kind, NewFile, Special, UnixRights};
+use storage::{Kind, NewFile};
 
 use super::list::entries;
 use super::mac::UnixNumber;
@@ -42,7 +41,7 @@ impl Share {
     }
 
     /// The mode without the bits that would let a program keep such ids on the host.
-    pub(crate) fn mode_for_smb(&self, token: &Token, mode: u32, kind: Kind) -> u32 {
+    pub(crate) fn without_lent_ids(&self, token: &Token, mode: u32, kind: Kind) -> u32 {
         if kind == Kind::File && self.lends_ids_to(token) { mode & !(SETUID | SETGID) } else { mode }
     }
 
@@ -56,8 +55,8 @@ impl Share {
         mode: Option<u32>,
         asked: Option<&Descriptor>,
     ) -> storage::Result<NewFile> {
-        let mode = mode.map(|mode| self.mode_for_smb(token, mode, kind));
         let Some(actor) = self.actor(token)? else { return self.new_posix_file(token, folders, kind, mode) };
+        let mode = mode.map(|mode| self.without_lent_ids(token, mode, kind));
         let owners = asked.and_then(Descriptor::linux_creation).filter(|_| !self.lends_ids_to(token)).unwrap_or_default();
         self.unix_new(&actor, &last_of(folders)?, kind, None, OwnerChange { mode, ..owners })
     }
@@ -71,21 +70,5 @@ impl Share {
     /// With Windows permissions: the rights to a file without an ACL below these folders.
     pub(crate) fn inherited_rights(&self, token: &Token, folders: &[Vec<u8>]) -> AccessMask {
         file::allowed(&self.config(), token, &[], Kind::File, folders)
-    }
-
-    /// With Windows permissions: true if a user may delete a file without an ACL or an owner below
-    /// these folders, or could get that right.
-    pub(crate) fn may_delete_any(&self, token: &Token, folders: &[Vec<u8>]) -> bool {
-        self.inherited_rights(token, folders).contains(AccessMask::DELETE)
-            || file::allowed_in(&self.config(), token, folders).contains(AccessMask::WRITE_DAC)
-    }
-
-    /// A special file can store no ACL, so it shows its mode or what its folder hands down.
-    pub(crate) fn descriptor_of_special(&self, token: &Token, special: &Special) -> storage::Result<Descriptor> {
-        let rights = UnixRights { uid: special.owners.0, gid: special.owners.1, mode: special.mode, ..UnixRights::default() };
-        Ok(match self.actor(token)? {
-            Some(actor) => self.unix_descriptor(&actor, &rights),
-            None => Descriptor::default().completed(&self.config(), &special.above, Kind::File),
-        })
     }
 }

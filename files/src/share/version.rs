@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use identity::Token;
 use lease::FileId;
-use storage::{Kind, Name, NamedSnapshot, Resolve, SmbPath, Volume};
+use storage::{Case, Kind, Name, NamedSnapshot, Resolve, SmbPath, Volume};
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::{Share, View};
@@ -42,6 +42,8 @@ impl Version {
         for (gone, path) in std::iter::successors(Some(self.live_path(path.base())), SmbPath::parent).enumerate() {
             let found = match live.volume.open_existing(&path) {
                 Err(storage::Error::NotFound | storage::Error::PathNotFound) => continue,
+                // A link under the old name says nothing about the rights to the old file.
+                Err(storage::Error::AccessDenied) if live.volume.first_special(&path, Case::Ignored)?.is_some() => continue,
                 Err(storage::Error::AccessDenied) => break,
                 found => found?,
             };

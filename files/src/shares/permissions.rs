@@ -1,6 +1,7 @@
 //! Keeps a node from ignoring a folder's permissions in silence, and from promising Unix permissions that it cannot keep.
 
-use std::time::Duration;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
 
 use rustix::thread::CapabilitySet;
 use storage::Volume;
@@ -23,19 +24,28 @@ pub(super) fn check(share: &ShareSpec, established: bool) -> storage::Result<Res
             None => Volume::keep_creation_time(&share.path).map(|()| Ok(None)),
         },
         None if established => {
-            Ok(Ok(ignored(share, true).unwrap_or_else(|error| Some(format!("its permissions cannot be read: {error}")))))
+            let found = ignored(share, QUICK_SURVEY_WITHIN);
+            Ok(Ok(found.unwrap_or_else(|error| Some(format!("its permissions cannot be read: {error}")))))
         }
-        None => Ok(ignored(share, false)?.map_or(Ok(None), Err)),
+        None => Ok(ignored(share, SURVEY_WITHIN)?.map_or(Ok(None), Err)),
     }
 }
 
-/// Says which permissions of a folder a share without the key `permissions` would ignore. It blocks.
-fn ignored(share: &ShareSpec, established: bool) -> storage::Result<Option<String>> {
+impl ShareSpec {
+    /// Says which permissions of its folder the share would ignore without the key `permissions`.
+    /// It blocks until the deadline at most.
+    #[doc(hidden)]
+    pub fn ignored_permissions(&self, deadline: Instant) -> storage::Result<Option<String>> {
+        ignored(self, deadline.saturating_duration_since(Instant::now()))
+    }
+}
+
+fn ignored(share: &ShareSpec, within: Duration) -> storage::Result<Option<String>> {
     let (path, snapshots) = (&share.path, share.snapshots.as_ref().map(storage::SnapshotFolder::path));
-    let example = match Survey::without(path, snapshots, if established { QUICK_SURVEY_WITHIN } else { SURVEY_WITHIN })? {
+    let example = match Survey::without(path, snapshots, within)? {
         Survey::Nothing => return Ok(None),
         Survey::Unfinished => {
-            if !established {
+            if within > QUICK_SURVEY_WITHIN {
                 tracing::warn!(path = %path.display(), SURVEY_ENTRIES_MAX, "the folder is too large to look at all permissions; set the share's key permissions");
             }
             return Ok(None);
@@ -49,12 +59,19 @@ fn ignored(share: &ShareSpec, established: bool) -> storage::Result<Option<Strin
     )))
 }
 
-/// Says why this process cannot serve a share with Unix permissions. FUSE daemons look at the uid, and not at capabilities.
+/// True if this process can give a file to another user, and still change it. FUSE daemons look at
+/// the uid, and not at capabilities.
+pub(crate) fn may_give_files_away() -> bool {
+    static MAY: LazyLock<bool> = LazyLock::new(|| {
+        let needed = CapabilitySet::CHOWN | CapabilitySet::DAC_OVERRIDE | CapabilitySet::FOWNER | CapabilitySet::FSETID;
+        rustix::process::geteuid().is_root() && rustix::thread::capabilities(None).is_ok_and(|own| own.effective.contains(needed))
+    });
+    *MAY
+}
+
+/// Says why this process cannot serve a share with Unix permissions.
 fn lacking_privilege() -> Option<String> {
-    let needed = CapabilitySet::CHOWN | CapabilitySet::DAC_OVERRIDE | CapabilitySet::FOWNER | CapabilitySet::FSETID;
-    let has_all =
-        rustix::process::geteuid().is_root() && rustix::thread::capabilities(None).is_ok_and(|own| own.effective.contains(needed));
-    (!has_all).then(|| {
+    (!may_give_files_away()).then(|| {
         "permissions = \"unix\" needs a node that runs as root with CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER and CAP_FSETID: copy \
          /usr/share/tenure/unix-permissions.conf to /etc/systemd/system/tenure.service.d"
             .to_owned()

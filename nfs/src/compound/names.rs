@@ -104,7 +104,9 @@ impl Compound {
     pub(super) async fn read_link(&mut self, caller: &mut Caller<'_>) -> Result<()> {
         self.key().map_err(|status| if status == Status::ISDIR { Status::WRONG_TYPE } else { status })?;
         let inode = self.inode(caller).await?;
-        self.out.bytes(inode.target().ok_or(Status::WRONG_TYPE)?);
+        let target = inode.target().ok_or(Status::WRONG_TYPE)?;
+        inode.require(caller, files::AccessMask::READ_ATTRIBUTES).await?;
+        self.out.bytes(target);
         Ok(())
     }
 

@@ -9,7 +9,7 @@ use lease::{ByteRange, Rejection};
 use super::Compound;
 use super::data::{set_acl, to_set};
 use super::names::{change_of, initial_mode};
-use super::places::{name_of, regular};
+use super::places::{Export, name_of, regular};
 use crate::attributes::{SIZE, fresh_change};
 use crate::client::Client;
 use crate::decode::{self, Creation};
@@ -208,7 +208,8 @@ impl Compound {
         let client = self.client()?;
         let id = match part {
             Some(part) => {
-                client.states.lock().add(inode.key(), Part { opener: Some(Arc::clone(&self.credential)), ..part }).advance()
+                let user = self.current()?.export.as_ref().map(Export::user);
+                client.states.lock().add(inode.key(), Part { opener: Some(Arc::clone(&self.credential)), user, ..part }).advance()
             }
             None => client.states.lock().opens.get_mut(&open_key(inode.key(), &asked.owner)).ok_or(Status::DELAY)?.open_again(),
         };
@@ -271,6 +272,7 @@ impl Compound {
         let (held, fits) = (state.modes(), |part: &Part| (part.access | wanted.0, part.deny | wanted.1) == wanted);
         Status::INVAL.when(held != (held.0 | wanted.0, held.1 | wanted.1))?;
         let opener = self.current()?.export.as_ref().map(|export| Arc::clone(&export.credential));
+        let user = state.parts.iter().find_map(|part| part.user.clone());
         state.parts.retain(fits);
         let mut is_covered = state.modes() == wanted && state.parts.iter().any(|part| part.other == state.other);
         if !is_covered {
@@ -279,7 +281,7 @@ impl Compound {
             let narrower = async { Ok(self.inode(caller).await?.open(caller, request).await?) };
             match narrower.await {
                 Ok(open) => {
-                    client.states.lock().add(key.0.clone(), Part { opener, ..Part::of(open, name.0, wanted) });
+                    client.states.lock().add(key.0.clone(), Part { opener, user, ..Part::of(open, name.0, wanted) });
                     is_covered = true;
                 }
                 // The file is deleted, its permissions have changed, or the owner's own deny mode is in the way. The wider open stays until CLOSE.

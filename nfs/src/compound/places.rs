@@ -16,6 +16,7 @@ use crate::credential::Credential;
 use crate::decode::Place;
 use crate::handle::FileHandle;
 use crate::op::Op;
+use crate::rights::OpenUser;
 use crate::state::StateId;
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
@@ -40,6 +41,10 @@ pub(super) struct Export {
 }
 
 impl Export {
+    pub(super) fn user(&self) -> OpenUser {
+        OpenUser { credential: Arc::clone(&self.credential), standing: self.share.config().standing(&self.token) }
+    }
+
     /// False if the share's `allow` and `deny` refuse the user this operation.
     pub(super) fn admits(&self, op: Op) -> bool {
         op.is_for_any_user() || self.share.config().lists_admit(&self.token)

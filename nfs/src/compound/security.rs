@@ -152,12 +152,26 @@ impl Compound {
         key: &OpenKey,
         access: u32,
     ) -> Result<()> {
-        if self.has_opened(&*self.client()?, inode, key, access) {
+        let client = self.client()?;
+        if self.keeps_standing(&client, key) && self.has_opened(&client, inode, key, access) {
             return Ok(());
         }
         let rights = if access == WRITE { AccessMask::WRITE_DATA } else { AccessMask::READ_DATA | AccessMask::EXECUTE };
         // A program may write a file that it has made read-only. The owner could undo that anyway.
         inode.require(caller, rights | AccessMask::WRITE_DAC).await.map_err(stale)
+    }
+
+    /// False if the sender has made these opens under another identity. The sender counts as the
+    /// user of opens that another node has made.
+    fn keeps_standing(&self, client: &Client, key: &OpenKey) -> bool {
+        let Some(export) = self.current.as_ref().and_then(|current| current.export.as_ref()) else { return true };
+        let sender = export.user();
+        let mut states = client.states.lock();
+        let mut parts = states.opens.get_mut(key).into_iter().flat_map(|state| &mut state.parts);
+        parts.all(|part| {
+            let user = part.user.get_or_insert_with(|| sender.clone());
+            user.credential != sender.credential || user.standing == sender.standing
+        })
     }
 
     /// True if the sender may bind and end the sessions of a client.

@@ -8,7 +8,9 @@ use smb::auth::{Directory, DirectoryUser, sid_of_user};
 use smb::domain::{Domain, Query};
 use smb::unix::UnixId;
 
+use super::draft::Records;
 use super::edit::{How, changed_list};
+use super::key::Key;
 use super::shares::{LISTS, names_somebody_else};
 use super::{Draft, Kind, Record, Refusal, from_hex, hex, key, quoted};
 
@@ -16,6 +18,9 @@ use super::{Draft, Kind, Record, Refusal, from_hex, hex, key, quoted};
 pub(super) const NOBODY: &str = "S-1-0-0";
 /// The group that needs no record, and its SID.
 pub(super) const ADMINISTRATORS: (&str, &str) = ("administrators", "S-1-5-32-544");
+/// Each list that takes a right away, and the list that does the same without letting anybody in.
+pub(super) const RESTRICTIONS: [(&Key, &Key); 3] =
+    [(key::DENY, key::DENY), (key::DENY_WRITE, key::DENY_WRITE), (key::READ, key::DENY_WRITE)];
 /// The most warnings about accounts that one change gives.
 const WARNINGS_MAX: usize = 10;
 
@@ -52,6 +57,12 @@ impl Draft {
                 for key in keys {
                     let gone = record.list(key).iter().filter(is_gone).cloned().collect();
                     record.set_list(key, changed_list(key, record.list(key), How::Take, gone));
+                }
+                // NFS needs no account, so the id of a removed one has to stay restricted.
+                for (from, to) in RESTRICTIONS.iter().filter(|_| before.text(key::NFS).is_some()) {
+                    let accounts = before.list(from).iter().filter(is_gone).filter_map(|name| names.get(&case::fold(name)));
+                    let ids = accounts.filter_map(|account| unix_id(account)).map(|id| id.sid().to_string()).collect();
+                    record.set_list(to, changed_list(to, record.list(to), How::Add, ids));
                 }
                 if record != before {
                     self.put(record);
@@ -176,10 +187,10 @@ pub(super) fn unix_id(account: &Record) -> Option<UnixId> {
 }
 
 /// The SIDs of a user's groups, and those that stand for the Unix ids. The primary group comes before the others.
-pub(super) fn group_sids(catalog: &Catalog, user: &Record) -> Vec<Sid> {
+pub(super) fn group_sids(catalog: &impl Records, user: &Record) -> Vec<Sid> {
     let mut sids: Vec<Sid> = unix_id(user).into_iter().chain(user.parsed("gid").map(UnixId::Group)).map(UnixId::sid).collect();
     for name in user.list("groups") {
-        match Record::find(catalog, Kind::Group, name) {
+        match catalog.record(Kind::Group, name) {
             Some(group) => sids.extend(group.parsed("sid").into_iter().chain(unix_id(&group).map(UnixId::sid))),
             None => sids.extend(if case::same(name, ADMINISTRATORS.0) { ADMINISTRATORS.1 } else { name }.parse().ok()),
         }

@@ -14,11 +14,30 @@ pub struct Draft {
     pub(super) base: Catalog,
     /// The new records with their kinds. None removes one.
     pub(super) edits: BTreeMap<CatalogKey, (Kind, Option<Record>)>,
+    /// One sentence for each setting that probably does not do what its operator means.
+    pub(super) slips: Vec<String>,
+}
+
+/// The catalog before a change, or after it.
+pub(super) trait Records {
+    fn record(&self, kind: Kind, name: &str) -> Option<Record>;
+}
+
+impl Records for Catalog {
+    fn record(&self, kind: Kind, name: &str) -> Option<Record> {
+        Record::find(self, kind, name)
+    }
+}
+
+impl Records for Draft {
+    fn record(&self, kind: Kind, name: &str) -> Option<Record> {
+        self.get(kind, name)
+    }
 }
 
 impl Draft {
     pub fn new(base: Catalog) -> Draft {
-        Draft { base, edits: BTreeMap::new() }
+        Draft { base, edits: BTreeMap::new(), slips: Vec::new() }
     }
 
     pub fn base(&self) -> &Catalog {

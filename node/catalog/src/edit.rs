@@ -8,7 +8,13 @@ use rpc::proto::v1 as pb;
 use super::accounts::NOBODY;
 use super::document::Document;
 use super::members::Members;
+use super::retention::FORMER_RETENTIONS;
+use super::slips::Setting;
 use super::{Draft, Kind, Record, Refusal, Type, quoted, values};
+
+/// The keys that keep their values if a document leaves them out.
+const KEPT_IF_OMITTED: [&str; 10] =
+    ["id", "sid", "uid", "gid", "password_hash", "keytab", "realm", "resolved", "literal_path", "unix_files"];
 
 /// How a setting changes a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,10 +73,10 @@ impl Draft {
             if !listed.insert(record.place()) {
                 return Err(Refusal::Invalid(format!("the file has {record} twice")));
             }
-            for (before, key) in before.iter().flat_map(|before| {
-                ["id", "sid", "password_hash", "keytab", "realm", "resolved", "literal_path", "unix_files"].map(|key| (before, key))
-            }) {
-                record.set_list(key, before.list(key).to_vec());
+            if let Some(before) = &before {
+                for key in KEPT_IF_OMITTED.into_iter().chain(FORMER_RETENTIONS) {
+                    record.set_list(key, before.list(key).to_vec());
+                }
             }
             members.extend(self.write_keys(record, &asked.settings)?);
         }
@@ -102,16 +108,22 @@ impl Draft {
 
     fn write_keys(&mut self, mut record: Record, settings: &[pb::CatalogSetting]) -> Result<Members, Refusal> {
         let (id, mut members) = (record.parsed::<u64>("id"), Members::new());
+        // Each key is here once, with its last setting.
+        let mut earlier: Vec<Setting> = Vec::new();
         for setting in settings {
-            let (key, how, values) = read(record.kind, setting).map_err(|why| Refusal::Invalid(format!("{record}: {why}")))?;
-            match key {
-                "members" => members.push((record.name.clone(), how, values)),
+            let setting = read(record.kind, setting).map_err(|why| Refusal::Invalid(format!("{record}: {why}")))?;
+            self.note_slips(&record, &setting, &earlier);
+            let values = setting.values.clone();
+            match setting.key {
+                "members" => members.push((record.name.clone(), setting.how, values)),
                 "password" => record.set_list("password_hash", values),
                 key => {
-                    let list = changed_list(key, record.list(key), how, values);
+                    let list = changed_list(key, record.list(key), setting.how, values);
                     record.set_list(key, list);
                 }
             }
+            earlier.retain(|other| other.key != setting.key);
+            earlier.push(setting);
         }
         if let Some(id) = id.filter(|id| record.parsed("id") != Some(*id)) {
             return Err(Refusal::Conflict(format!(
@@ -123,8 +135,7 @@ impl Draft {
     }
 }
 
-/// A setting's key, what it does, and its values.
-fn read(kind: Kind, setting: &pb::CatalogSetting) -> Result<(&'static str, How, Vec<String>), String> {
+fn read(kind: Kind, setting: &pb::CatalogSetting) -> Result<Setting, String> {
     let written = setting.key.trim();
     let (name, how) = [('+', How::Add), ('-', How::Take)]
         .into_iter()
@@ -134,7 +145,14 @@ fn read(kind: Kind, setting: &pb::CatalogSetting) -> Result<(&'static str, How, 
     if how != How::Replace && !Type::is_list(of_type) {
         return Err(format!("{key} is no list, so it takes = and neither += nor -="));
     }
-    Ok((key, how, values::read((key, of_type), &setting.values).map_err(|why| format!("{key} {why}"))?))
+    let values = values::read((key, of_type), &setting.values).map_err(|why| format!("{key} {why}"))?;
+    Ok(Setting { key, of_type, how, values })
+}
+
+/// The text by which `+=` and `-=` find an item in a list. `nfs+=` replaces the options of a
+/// network, and `nfs-=` needs none.
+pub(super) fn item_key(key: &str, item: &str) -> String {
+    case::fold(if key == super::key::NFS.name { super::exports::network_of(item) } else { item })
 }
 
 /// A list after a change. Taking the last name from `allow` or `write`, or the last network from `hosts`, must not let everybody in.
@@ -143,8 +161,7 @@ pub(super) fn changed_list(key: &str, before: &[String], how: How, values: Vec<S
         .into_iter()
         .find(|(of, _)| *of == key)
         .map(|(_, nobody)| nobody);
-    // `nfs+=` replaces the options of a network, and `nfs-=` needs none.
-    let folded = |item: &String| case::fold(if key == super::key::NFS.name { super::exports::network_of(item) } else { item });
+    let folded = |item: &String| item_key(key, item);
     let named: BTreeSet<String> = values.iter().map(folded).collect();
     let others = before.iter().filter(|item| !named.contains(&folded(item)) && Some(item.as_str()) != nobody).cloned();
     let mut list: Vec<String> = match how {

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::ops::Deref;
 
-use lease::{DISABLED_USERS_SINCE, MACS_SINCE, NFS_KERBEROS_SINCE, QUOTAS_SINCE, UNIX_FILES_SINCE};
+use lease::{DISABLED_USERS_SINCE, MACS_SINCE, NFS_KERBEROS_SINCE, QUOTAS_SINCE, RETENTION_GRACE_SINCE, UNIX_FILES_SINCE};
 
 use super::{GUARDS_SINCE, Type};
 
@@ -122,6 +122,7 @@ share_keys! {
     SNAPSHOTS: Key("snapshots", Type::Text) since MACS_SINCE;
     SNAPSHOT_EVERY: Key("snapshot_every", Type::Interval) since MACS_SINCE;
     SNAPSHOT_KEEP: Key("snapshot_keep", Type::Count) since MACS_SINCE;
+    RETENTION_GRACE: Key("retention_grace", Type::Interval) since RETENTION_GRACE_SINCE;
     SIZE: Key("size", Type::Capacity) since MACS_SINCE;
     MAX_IOPS: Key("max_iops", Type::Id) since GUARDS_SINCE;
     MAX_BANDWIDTH: Key("max_bandwidth", Type::Capacity) since GUARDS_SINCE;
@@ -159,6 +160,8 @@ pub(super) fn is_kept_at_default(name: &str) -> bool {
 
 /// A user with this flag cannot log on, and keeps the password, the SID and the groups.
 pub const DISABLED: &Flag = &Flag::new("disabled", false, DISABLED_USERS_SINCE);
+/// Of an address: a node first asks whether another machine has it.
+pub const PROBE: &Flag = &Flag::new("probe", true, 0);
 /// Of the server.
 pub const UNKNOWN_USERS_AS_GUESTS: &Flag = &Flag::new("unknown_users_as_guests", false, 0);
 /// Of the domain.

@@ -30,6 +30,10 @@ pub enum Kind {
     Idmap = 11,
     /// A part of the uids and gids that the leader has copied from the directory.
     DirectoryIds = 12,
+    /// An operator's change, named by its number.
+    PastChange = 13,
+    /// The values that undo the change with this number.
+    Reversal = 14,
     User = CatalogKey::FIRST_SECRET_KIND,
     Domain = CatalogKey::FIRST_SECRET_KIND + 1,
     /// The certificate authority that `tenure init` has made.
@@ -42,6 +46,8 @@ pub enum Kind {
     Web = CatalogKey::FIRST_SECRET_KIND + 5,
     /// An administrator's logon in a browser, named by the hash of its cookie.
     WebLogon = CatalogKey::FIRST_SECRET_KIND + 6,
+    /// A reversal that has a password hash or a keytab.
+    SecretReversal = CatalogKey::FIRST_SECRET_KIND + 7,
 }
 
 /// The type of a key's value.
@@ -124,7 +130,7 @@ const OF_USER: &[(&str, Type)] = &[
 ];
 /// The users store their groups, so `members` is only a way to change them.
 const OF_GROUP: &[(&str, Type)] = &[("sid", Type::Sid), ("gid", Type::UnixId), ("members", Type::Names)];
-const OF_ADDRESS: &[(&str, Type)] = &[("interface", Type::Interface)];
+const OF_ADDRESS: &[(&str, Type)] = &[("interface", Type::Interface), key::PROBE.item()];
 const OF_SERVER: &[(&str, Type)] =
     &[key::ENCRYPT.item(), key::PREFER_ENCRYPTION.item(), ("min_dialect", Type::Dialect), key::UNKNOWN_USERS_AS_GUESTS.item()];
 const OF_DOMAIN: &[(&str, Type)] = &[
@@ -164,6 +170,9 @@ impl Kind {
             Kind::Token => "token",
             Kind::Web => "web",
             Kind::WebLogon => "web logon",
+            Kind::PastChange => "change",
+            Kind::Reversal => "reversal",
+            Kind::SecretReversal => "secret reversal",
         }
     }
 
@@ -204,6 +213,9 @@ impl Kind {
             | Kind::Computer
             | Kind::Web
             | Kind::WebLogon
+            | Kind::PastChange
+            | Kind::Reversal
+            | Kind::SecretReversal
             | Kind::Authority => usize::MAX,
         }
     }
@@ -229,6 +241,9 @@ impl Kind {
             | Kind::Authority
             | Kind::Web
             | Kind::WebLogon
+            | Kind::PastChange
+            | Kind::Reversal
+            | Kind::SecretReversal
             | Kind::Token => &[],
         }
     }

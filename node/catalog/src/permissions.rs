@@ -6,7 +6,7 @@ use smb::{Homes, Permissions, Recycling, ShareSpec, Token};
 
 use super::accounts::{group_sids, unix_id};
 use super::key::{self, Key};
-use super::{Draft, Kind, Record, Refusal, quoted, values};
+use super::{Draft, Kind, Record, Refusal, quoted, retention, values};
 
 /// The keys that do nothing without Unix permissions.
 const OF_UNIX: [&Key; 13] = [
@@ -71,6 +71,7 @@ pub(super) fn read(share: &Record, catalog: &Catalog, spec: &mut ShareSpec) {
     spec.recycle = share.text(key::RECYCLE).map(|age| {
         let mut recycling = Recycling::default();
         (recycling.age, recycling.except) = (values::age_of(age), patterns(key::RECYCLE_EXCEPT));
+        recycling.former = retention::former_age(share);
         recycling
     });
     (spec.make_folders, spec.acl_attribute) = (share.flag(key::MAKE_FOLDERS), share.text(key::ACL_ATTRIBUTE).map(str::to_owned));

@@ -7,6 +7,7 @@ use lease::{Catalog, ShareId, ShareSettings, VolumeId, case};
 use smb::pool::PoolAddress;
 use smb::{DIALECT_NAMES, ServerRules, ShareConfig, ShareSpec, Sid};
 
+use super::draft::Records;
 use super::key::{self, Key};
 use super::nesting::{folder_of, place};
 use super::{Capacity, Draft, Kind, Period, Record, Refusal, exports, quoted, values};
@@ -30,7 +31,7 @@ pub(super) fn names_somebody_else(share: &Record, account: &Record) -> bool {
     resolved_sid(share, &account.name).is_some_and(|sid| Some(sid) != account.text("sid"))
 }
 
-fn listed(share: &Record) -> impl Iterator<Item = &String> {
+pub(super) fn listed(share: &Record) -> impl Iterator<Item = &String> {
     LISTS.into_iter().flat_map(|key| share.list(key))
 }
 
@@ -229,15 +230,7 @@ pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
         continuously_available: share.flag(key::CONTINUOUSLY_AVAILABLE),
         scale_out: share.flag(key::SCALE_OUT),
     });
-    let sid = |name: &String| -> Option<Sid> {
-        let account = [Kind::User, Kind::Group].into_iter().find_map(|kind| Record::find(catalog, kind, name));
-        let of_catalog = account.and_then(|account| account.parsed("sid"));
-        resolved_sid(share, name).and_then(|sid| sid.parse().ok()).or(of_catalog).or_else(|| name.parse().ok())
-    };
-    let sids = |key: &Key| share.list(key).iter().filter_map(sid).collect::<Vec<Sid>>();
-    (spec.allow, spec.read, spec.deny) = (share.text(key::ALLOW).map(|_| sids(key::ALLOW)), sids(key::READ), sids(key::DENY));
-    (spec.write, spec.deny_write, spec.unix.admins) =
-        (share.text(key::WRITE).map(|_| sids(key::WRITE)), sids(key::DENY_WRITE), sids(key::ADMINS));
+    read_lists(share, catalog, &mut spec);
     super::permissions::read(share, catalog, &mut spec);
     place(share, &mut spec);
     super::snapshots::read(share, catalog, &mut spec);
@@ -267,6 +260,23 @@ pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
         .collect();
     spec.further_settings.extend(share.text(key::PERMISSIONS).map(|which| (key::PERMISSIONS.name, which.to_owned())));
     Some(spec)
+}
+
+/// The SID of a name in a share's lists.
+pub(super) fn listed_sid(share: &Record, catalog: &impl Records, name: &str) -> Option<Sid> {
+    let of_catalog = || [Kind::User, Kind::Group].into_iter().find_map(|kind| catalog.record(kind, name))?.parsed("sid");
+    resolved_sid(share, name).and_then(|sid| sid.parse().ok()).or_else(of_catalog).or_else(|| name.parse().ok())
+}
+
+/// Gives the SMB server's settings the lists of users and groups.
+pub(super) fn read_lists(share: &Record, catalog: &impl Records, spec: &mut ShareSpec) {
+    let sids = |key: &Key| share.list(key).iter().filter_map(|name| listed_sid(share, catalog, name)).collect::<Vec<Sid>>();
+    spec.allow = share.text(key::ALLOW).map(|_| sids(key::ALLOW));
+    spec.read = sids(key::READ);
+    spec.deny = sids(key::DENY);
+    spec.write = share.text(key::WRITE).map(|_| sids(key::WRITE));
+    spec.deny_write = sids(key::DENY_WRITE);
+    spec.unix.admins = sids(key::ADMINS);
 }
 
 /// The address of a record. Its interface is empty if each node is to choose its own.

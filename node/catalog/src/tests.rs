@@ -1,5 +1,7 @@
 //! Changes of the catalog on a real table, without a cluster.
 
+mod changes;
+
 use std::collections::BTreeMap;
 
 use lease::{CATALOG_SINCE, Command, Entry, LogTime, State};
@@ -9,7 +11,9 @@ use rand::seq::IndexedRandom as _;
 use rpc::proto::v1 as pb;
 use smb::auth::{Directory as _, Users};
 
-use super::{Accounts, Draft, Kind, Record, Refusal, Type, differences, document, key, share_spec};
+use super::history::Author;
+use super::plan::Plan;
+use super::{Accounts, Draft, Kind, Record, Refusal, Type, changed_values, differences, document, key, share_spec};
 
 /// The SID of the only user of the domain, whose name is `stranger`.
 const STRANGER: &str = "S-1-5-21-1-2-3-1104";
@@ -20,26 +24,37 @@ fn setting(word: &str) -> pb::CatalogSetting {
     pb::CatalogSetting { key: key.to_owned(), values: vec![value.to_owned()] }
 }
 
-struct Table(State);
+struct Table {
+    state: State,
+    /// The time of the next change, in seconds since 1970.
+    now: u64,
+    last_plan: Plan,
+}
 
 impl Table {
     fn new() -> Table {
         let mut state = State::new();
         drop(state.apply(&Entry { at: LogTime::ZERO, request: None, command: Command::RaiseRules { level: CATALOG_SINCE } }));
-        Table(state)
+        Table { state, now: 1000, last_plan: Plan::default() }
     }
 
     /// Returns the number of differences.
     fn change(&mut self, edit: impl FnOnce(&mut Draft) -> Result<(), Refusal>) -> Result<u64, String> {
-        let mut draft = Draft::new(self.0.catalog().clone());
+        let mut draft = Draft::new(self.state.catalog().clone());
         edit(&mut draft)
+            .map(|()| draft.delay_deletions(self.now))
             .and_then(|()| draft.check(&[]))
             .and_then(|()| draft.resolve(&BTreeMap::from([("stranger".to_owned(), STRANGER.parse().unwrap())])))
             .and_then(|()| draft.check_shared_ids())
             .map_err(|refusal| refusal.to_string())?;
         let count = differences(&draft).1;
+        self.last_plan = Plan::of(&draft);
+        if count > 0 {
+            let author = Author { who: "admin".to_owned(), address: "here".to_owned(), what: "a test".to_owned(), time: self.now };
+            draft.add_to_history(&author, &changed_values(&draft)).unwrap();
+        }
         for order in draft.into_change(rand::random()).into_iter().flat_map(|change| change.into_orders().unwrap()) {
-            drop(self.0.apply_order(&order));
+            drop(self.state.apply_order(&order));
         }
         Ok(count)
     }
@@ -69,11 +84,11 @@ impl Table {
     }
 
     fn export(&self, secrets: bool) -> String {
-        document::write(self.0.catalog(), secrets)
+        document::write(self.state.catalog(), secrets)
     }
 
     fn list(&self, kind: Kind, name: &str, key: &str) -> Vec<String> {
-        Record::find(self.0.catalog(), kind, name).unwrap().list(key).to_vec()
+        Record::find(self.state.catalog(), kind, name).unwrap().list(key).to_vec()
     }
 }
 
@@ -148,7 +163,7 @@ fn a_file_decides_only_on_the_kinds_that_it_describes() {
     );
     assert_eq!(table.apply("complete = ['share', 'group']"), Ok(4));
     assert_eq!(table.list(Kind::User, "bob", "groups"), ["administrators"]);
-    assert!(table.0.settings().shares.is_empty());
+    assert!(table.state.settings().shares.is_empty());
 }
 
 #[test]
@@ -161,8 +176,8 @@ fn early_answers_are_the_default_unless_a_share_is_strict_or_continuously_availa
     ]);
     assert_eq!(table.apply(&table.export(false)), Ok(0));
     for name in ["default", "strict", "available", "early"] {
-        let record = Record::find(table.0.catalog(), Kind::Share, name).unwrap();
-        let spec = share_spec(&record, table.0.catalog()).unwrap();
+        let record = Record::find(table.state.catalog(), Kind::Share, name).unwrap();
+        let spec = share_spec(&record, table.state.catalog()).unwrap();
         assert_eq!((spec.early_by_default, spec.early_answers), (name == "default", name == "early"), "{name}");
         assert_eq!(record.flag(key::EARLY_ANSWERS), matches!(name, "default" | "early"), "{name}");
     }
@@ -174,7 +189,7 @@ fn a_share_inside_another_has_its_volume_for_as_long_as_it_stays() {
     let mut table =
         Table::after(&["share add outer path=/srv/a", "share add inner path=/srv/a/b/%U", "share add twin path=/srv/a"]);
     for (name, top) in [("outer", &[][..]), ("inner", &["b", "%U"]), ("twin", &[])] {
-        let spec = share_spec(&Record::find(table.0.catalog(), Kind::Share, name).unwrap(), table.0.catalog()).unwrap();
+        let spec = share_spec(&Record::find(table.state.catalog(), Kind::Share, name).unwrap(), table.state.catalog()).unwrap();
         assert_eq!((spec.volume.get(), spec.path.to_str(), spec.inside.is_some()), (1001, Some("/srv/a"), name != "outer"));
         assert_eq!(spec.top, top);
     }
@@ -241,8 +256,9 @@ fn removing_the_last_name_from_a_list_opens_the_share_to_nobody() {
     ]);
     table.run("user add bob password=x").unwrap();
     let users = Users::default();
-    users.set_directory(std::sync::Arc::new(Accounts::new(table.0.catalog().clone(), None)));
-    let spec = |table: &Table| share_spec(&Record::find(table.0.catalog(), Kind::Share, "a").unwrap(), table.0.catalog()).unwrap();
+    users.set_directory(std::sync::Arc::new(Accounts::new(table.state.catalog().clone(), None)));
+    let spec =
+        |table: &Table| share_spec(&Record::find(table.state.catalog(), Kind::Share, "a").unwrap(), table.state.catalog()).unwrap();
     assert!(!spec(&table).admits(&users.known("bob").unwrap()) && !spec(&table).admits_host(Some([10, 0, 0, 8].into())));
     table.run("share set a allow+=bob").unwrap();
     assert!(spec(&table).admits(&users.known("bob").unwrap()));
@@ -253,7 +269,7 @@ fn removing_the_last_name_from_a_list_opens_the_share_to_nobody() {
 fn a_user_gets_the_sid_that_a_file_would_give() {
     let table = Table::after(&["user add Jörg password=x"]);
     let of_file = Users::parse("jörg:878d8014606cda29677a44efa1353fc7").unwrap().with_hashes().remove(0).sid;
-    let accounts = Accounts::new(table.0.catalog().clone(), None);
+    let accounts = Accounts::new(table.state.catalog().clone(), None);
     assert_eq!(accounts.account(&smb::domain::Query::Sid(of_file.clone())), Some(("Jörg".to_owned(), of_file, false)));
 }
 
@@ -288,13 +304,13 @@ fn a_name_of_the_domain_keeps_its_meaning_beside_a_namesake() {
         assert!(table.run(command).unwrap_err().contains("ambiguous"));
     }
     // An older version has accepted the namesake.
-    let mut draft = Draft::new(table.0.catalog().clone());
+    let mut draft = Draft::new(table.state.catalog().clone());
     draft.put(Record::new(Kind::User, "stranger").with("sid", "S-1-5-21-7-8-9-1000"));
-    draft.into_change(1).unwrap().into_orders().unwrap().iter().for_each(|order| drop(table.0.apply_order(order)));
+    draft.into_change(1).unwrap().into_orders().unwrap().iter().for_each(|order| drop(table.state.apply_order(order)));
     for command in ["share set a comment=x", "user set stranger uid=5", "user remove stranger"] {
         table.run(command).unwrap();
-        let share = Record::find(table.0.catalog(), Kind::Share, "a").unwrap();
-        assert_eq!(share_spec(&share, table.0.catalog()).unwrap().deny, [STRANGER.parse().unwrap()], "{command}");
+        let share = Record::find(table.state.catalog(), Kind::Share, "a").unwrap();
+        assert_eq!(share_spec(&share, table.state.catalog()).unwrap().deny, [STRANGER.parse().unwrap()], "{command}");
     }
 }
 
@@ -320,7 +336,7 @@ fn an_exported_network_takes_the_options_of_etc_exports() {
     table.run("share set a nfs-=10.0.0.5 nfs+=10.0.0.0/8(anonuid=7,all_squash)").unwrap();
     assert_eq!(table.list(Kind::Share, "a", "nfs"), ["fd00::/8", "10.0.0.0/8(all_squash,anonuid=7)"]);
     assert_eq!(table.apply(&table.export(false)), Ok(0));
-    let share = Record::find(table.0.catalog(), Kind::Share, "a").unwrap();
+    let share = Record::find(table.state.catalog(), Kind::Share, "a").unwrap();
     assert_eq!(super::needed_level(&share), Some(("nfs with options", lease::EXPORT_RULES_SINCE)));
     for wrong in ["10.0.0.0/8(sec=krb5)", "10.0.0.0/8(ro", "(ro)", "10.0.0.0/8,10.0.0.0/8(ro)"] {
         assert!(table.run(&format!("share set a nfs={wrong}")).unwrap_err().contains("(ro,no_root_squash)"), "{wrong}");
@@ -334,7 +350,7 @@ fn homes_and_encrypted_shares_are_exported_only_with_kerberos() {
         assert!(table.run(&format!("share set a {wrong}")).unwrap_err().contains("needs nfs_security="), "{wrong}");
     }
     table.run("share set a encrypt=true nfs_security=krb5p").unwrap();
-    let share = Record::find(table.0.catalog(), Kind::Share, "a").unwrap();
+    let share = Record::find(table.state.catalog(), Kind::Share, "a").unwrap();
     assert_eq!(super::needed_level(&share), Some(("nfs_security", lease::NFS_KERBEROS_SINCE)));
 }
 
@@ -342,7 +358,7 @@ fn homes_and_encrypted_shares_are_exported_only_with_kerberos() {
 fn a_second_user_with_one_uid_gets_a_warning() {
     let table = Table::after(&["user add bob uid=1002"]);
     for (uid, warnings) in [("1002", 1), ("1003", 0)] {
-        let mut draft = Draft::new(table.0.catalog().clone());
+        let mut draft = Draft::new(table.state.catalog().clone());
         draft.put(Record::new(Kind::User, "carol").with("uid", uid));
         draft.check(&[]).unwrap();
         assert_eq!(draft.shared_id_warnings().len(), warnings);

@@ -57,6 +57,9 @@ pub(super) fn named(kind: Kind, name: &str) -> Result<Record, String> {
         | Kind::Authority
         | Kind::Web
         | Kind::WebLogon
+        | Kind::PastChange
+        | Kind::Reversal
+        | Kind::SecretReversal
         | Kind::Token => None,
     };
     match fault {
@@ -119,6 +122,7 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
     let is_text = |bytes_max: usize| text.len() <= bytes_max && !text.contains(char::is_control);
     match of_type {
         Type::Flag(_) => flag(key, text).map_err(wrong),
+        Type::Age | Type::Interval if could_mean_months(text) => Err(wrong("minutes as in 90m, and a month as 30d")),
         Type::Age => age(text).ok_or_else(|| wrong("a time from 1s to 3650d, such as 30d, or forever, or false")),
         Type::Attribute => attribute(text).ok_or_else(|| wrong("a name that begins with user. or security., such as user.NTACL")),
         Type::Id => number(text, 1..=i64::MAX).ok_or_else(|| wrong("a number from 1 on")),
@@ -199,6 +203,11 @@ fn table_item(of_type: Type, text: &str) -> Result<String, &'static str> {
     }
 }
 
+/// True for a time such as `1M`, which is a month for systemd and a minute for others.
+fn could_mean_months(text: &str) -> bool {
+    text.strip_suffix('M').is_some_and(|number| number.trim().parse::<f64>().is_ok())
+}
+
 /// Reads the time between two snapshots, also in days and as a word. It has whole seconds.
 fn interval(text: &str) -> Option<String> {
     let lower = text.to_ascii_lowercase();
@@ -237,12 +246,16 @@ fn age(text: &str) -> Option<String> {
     }
 }
 
-/// Reads a time, also in days and weeks. None for `forever`.
+/// Reads a time, also in days, weeks, months and years. None for `forever`.
 pub(super) fn age_of(text: &str) -> Option<Duration> {
     let lower = text.to_ascii_lowercase();
-    let units = [("d", 1), ("day", 1), ("days", 1), ("w", 7), ("week", 7), ("weeks", 7)];
-    let days =
-        units.into_iter().find_map(|(unit, days)| Some(u64::from(lower.strip_suffix(unit)?.trim().parse::<u16>().ok()?) * days));
+    let mut units = [("d", 1), ("day", 1), ("days", 1), ("w", 7), ("week", 7), ("weeks", 7)].into_iter().chain([
+        ("month", 31),
+        ("months", 31),
+        ("year", 365),
+        ("years", 365),
+    ]);
+    let days = units.find_map(|(unit, days)| Some(u64::from(lower.strip_suffix(unit)?.trim().parse::<u16>().ok()?) * days));
     let time = days.map(|days| Duration::from_secs(days * DAY_SECONDS)).or_else(|| text.parse().ok().map(|Period(time)| time));
     time.filter(|time| time.subsec_nanos() == 0 && (1..=3650 * DAY_SECONDS).contains(&time.as_secs()))
 }

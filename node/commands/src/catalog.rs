@@ -15,18 +15,39 @@ use tenure_common::exit::Failure;
 use tenure_common::output;
 use tenure_sdk::Admin;
 
+use super::consent;
 use super::remote::{Remote, cluster};
 
-pub(crate) use tenure_common::catalog_client::{CHANGE_WITHIN, Changed, make_change};
+pub(crate) use tenure_common::catalog_client::{CHANGE_WITHIN, Changed, Manner, Wish, fulfil, make_change};
 
 /// The options of every command that changes the catalog.
 #[derive(Debug, Args)]
 pub struct Changing {
-    /// Check the change and show the differences, but change nothing
+    /// Check the change and show its plan, but change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
+    /// Do not ask before a change that exposes files or deletes data; without a terminal the command never asks
+    #[arg(long, short)]
+    pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) remote: Remote,
+}
+
+impl Changing {
+    pub(crate) fn manner(&self) -> Manner {
+        if self.dry_run {
+            Manner::DryRun
+        } else if self.yes || !consent::has_terminal() {
+            Manner::AtOnce
+        } else {
+            Manner::AskingFirst(consent::ask)
+        }
+    }
+
+    /// The same options for another way to the cluster.
+    pub(crate) fn through(&self, remote: Remote) -> Changing {
+        Changing { dry_run: self.dry_run, yes: self.yes, remote }
+    }
 }
 
 /// One record of the catalog.
@@ -78,7 +99,7 @@ pub(crate) fn setting(text: &str) -> Result<CatalogSetting, String> {
 /// Makes a change. With `has_secret` it refuses plain text over the network before it sends anything.
 pub(crate) async fn change(change: Change, how: &Changing, has_secret: bool) -> Result<Changed, Failure> {
     let cluster = if has_secret { cluster_for_secrets(&how.remote) } else { cluster(&how.remote) };
-    make_change(&cluster?, change, how.dry_run).await
+    fulfil(&cluster?, Wish::Change(change), how.manner()).await
 }
 
 /// The cluster, unless the way to it is plain text over the network.

@@ -40,7 +40,8 @@ pub(crate) fn has_terminal() -> bool {
 pub(crate) fn ask(what: &str) -> Result<(), Failure> {
     let input = std::io::stdin();
     let mut answer = String::new();
-    let asked = write!(std::io::stderr().lock(), "{what} Go on? [y/N] ").and_then(|()| input.lock().read_line(&mut answer));
+    let space = if what.ends_with('\n') { "" } else { " " };
+    let asked = write!(std::io::stderr().lock(), "{what}{space}Go on? [y/N] ").and_then(|()| input.lock().read_line(&mut answer));
     asked.map_err(|error| Failure::Refused(format!("cannot ask for confirmation: {error}")))?;
     if is_yes(&answer) { Ok(()) } else { Err(Failure::Refused("nothing was done".to_owned())) }
 }

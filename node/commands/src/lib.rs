@@ -11,6 +11,7 @@ mod breaks;
 mod bundle;
 mod catalog;
 mod cert;
+mod change;
 mod client;
 mod consent;
 mod doctor;

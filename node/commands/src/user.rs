@@ -89,7 +89,7 @@ pub(crate) async fn run(verb: User) -> Result<(), Failure> {
                 ));
             }
             let Place::Catalog(remote) = place(&one.file, &how.remote, true)? else { return Err(needs_catalog()) };
-            catalog::set(Kind::User, name, one.asked.settings, &Changing { dry_run: how.dry_run, remote }).await
+            catalog::set(Kind::User, name, one.asked.settings, &how.through(remote)).await
         }
         User::Disable(one) => set_disabled(&one, true).await,
         User::Enable(one) => set_disabled(&one, false).await,
@@ -116,7 +116,7 @@ pub(crate) async fn run(verb: User) -> Result<(), Failure> {
 async fn set_disabled(OfUser { asked, file }: &OfUser<RecordChange>, is_disabled: bool) -> Result<(), Failure> {
     let Place::Catalog(remote) = place(file, &asked.how.remote, true)? else { return Err(needs_catalog()) };
     let setting = pb::CatalogSetting { key: key::DISABLED.name.to_owned(), values: vec![is_disabled.to_string()] };
-    match catalog::set(Kind::User, name_of(&asked.name), vec![setting], &Changing { dry_run: asked.how.dry_run, remote }).await {
+    match catalog::set(Kind::User, name_of(&asked.name), vec![setting], &asked.how.through(remote)).await {
         Err(Failure::Usage(why)) if why.contains("there is no key 'disabled'") => Err(Failure::of_older_node()),
         result => result,
     }
@@ -178,13 +178,12 @@ impl Report for Outcome {
 
 async fn change(name: &str, change: Change, remote: Remote, how: &Changing) -> Result<(), Failure> {
     let adds = matches!(change, Change::Add(_));
-    let changed =
-        catalog::change(change, &Changing { dry_run: how.dry_run, remote }, adds).await.map_err(|failure| match failure {
-            Failure::Unavailable(_) => {
-                failure.with(". No file of users counts here, so the command has asked the cluster; --file names a file")
-            }
-            Failure::Refused(_) | Failure::Usage(_) => failure,
-        })?;
+    let changed = catalog::change(change, &how.through(remote), adds).await.map_err(|failure| match failure {
+        Failure::Unavailable(_) => {
+            failure.with(". No file of users counts here, so the command has asked the cluster; --file names a file")
+        }
+        Failure::Refused(_) | Failure::Usage(_) => failure,
+    })?;
     let own = changed.differences.last().map(|own| (own.name.clone(), own.change.clone()));
     let (user, done) = own.unwrap_or_else(|| (name.to_owned(), if adds { "changed" } else { "removed" }.to_owned()));
     let outcome = Outcome { user, done, changed };

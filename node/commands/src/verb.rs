@@ -9,6 +9,7 @@ use crate::block_on;
 use crate::breaks::Break;
 use crate::bundle::Bundle;
 use crate::cert::Cert;
+use crate::change::Change;
 use crate::client::Client;
 use crate::domain::Domain;
 use crate::export::Export;
@@ -63,6 +64,9 @@ pub enum Verb {
     Export(Export),
     /// Make the catalog equal to a file, all of it or nothing
     Apply(Apply),
+    /// List the last changes of the catalog, or undo one
+    #[command(subcommand)]
+    Change(Change),
     /// Move records from elsewhere into the catalog
     #[command(subcommand)]
     Import(Import),
@@ -146,6 +150,7 @@ pub fn run(verb: Verb) -> Result<(), Failure> {
         Verb::Group(verb) => block_on(crate::group::run(verb)),
         Verb::Export(asked) => block_on(crate::export::run(&asked)),
         Verb::Apply(asked) => block_on(crate::apply::run(&asked)),
+        Verb::Change(verb) => block_on(crate::change::run(&verb)),
         Verb::Import(verb) => block_on(crate::import::run(&verb)),
         Verb::Convert(verb) => block_on(crate::samba::run(&verb)),
         Verb::Session(verb) => block_on(crate::session::run(&verb)),

@@ -6,8 +6,9 @@ use std::time::Duration;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
+use tenure_catalog::plan::is_warning;
 use tenure_catalog::{Kind, Record, quoted};
-use tenure_sdk::Admin;
+use tenure_sdk::{Admin, AdminError};
 
 use crate::exit::Failure;
 use crate::output::{Report, count, printable};
@@ -29,6 +30,11 @@ pub struct Changed {
     pub warnings: Vec<String>,
     /// Nodes that may still serve clients without the change.
     lagging: Vec<String>,
+    /// The first thousand steps, with the risks first.
+    plan: Vec<Step>,
+    plan_count: u64,
+    /// The number under which the change can be undone.
+    number: Option<u64>,
 }
 
 #[derive(Debug, Serialize)]
@@ -40,8 +46,59 @@ pub struct Difference {
     keys: Vec<String>,
 }
 
+/// One consequence of a change.
+#[derive(Debug, Serialize)]
+struct Step {
+    /// `gain`, `loss`, `deletion` or `caution`.
+    effect: String,
+    text: String,
+    /// The step exposes files or deletes data, or looks like a slip.
+    risk: bool,
+    /// The warnings have it too.
+    #[serde(skip)]
+    is_warning: bool,
+}
+
 impl Report for Changed {
     fn for_people(&self) -> String {
+        let undoing = self.number.map(|number| format!("To take it back: tenure change undo {number}\n"));
+        self.described()
+            + &undoing.unwrap_or_default()
+            + match (self.differences_count, self.repeated, self.dry_run) {
+                (_, true, _) => "The change was made.",
+                (0, ..) => "No record differs.",
+                (_, _, true) => "This was a dry run: nothing was changed.",
+                _ if self.lagging.is_empty() => "Every serving node follows the change.",
+                _ => "The catalog has the change.",
+            }
+    }
+}
+
+impl Changed {
+    fn of(response: pb::ChangeWithPlanResponse, dry_run: bool) -> Changed {
+        let pb::ChangeWithPlanResponse { outcome, plan, plan_count, number, .. } = response;
+        let pb::ChangeCatalogResponse { version, differences, differences_count, mut warnings, lagging, repeated } =
+            outcome.unwrap_or_default();
+        warnings.extend(plan.iter().filter(|step| is_warning(step)).map(|step| step.text.clone()));
+        let difference = |pb::CatalogDifference { change, kind, name, keys }| Difference { change, kind, name, keys };
+        let step =
+            |step: pb::PlanStep| Step { is_warning: is_warning(&step), effect: step.effect, text: step.text, risk: step.is_risk };
+        Changed {
+            dry_run,
+            version,
+            differences: differences.into_iter().map(difference).collect(),
+            differences_count,
+            repeated,
+            warnings,
+            lagging,
+            plan: plan.into_iter().map(step).collect(),
+            plan_count,
+            number: Some(number).filter(|number| *number != 0),
+        }
+    }
+
+    /// The differences, the plan and the warnings, each on lines of its own.
+    fn described(&self) -> String {
         let mut text = String::new();
         for Difference { change, kind, name, keys } in &self.differences {
             let name = if name.is_empty() { String::new() } else { format!(" {}", quoted(name)) };
@@ -50,28 +107,13 @@ impl Report for Changed {
         }
         let more = self.differences_count - self.differences.len() as u64;
         text.extend((more > 0).then(|| format!("and {} more\n", count(more, "record"))));
+        text.extend(
+            self.plan.iter().filter(|step| !step.is_warning).map(|step| format!("{}: {}\n", step.effect, printable(&step.text))),
+        );
         text.extend(self.warnings.iter().map(|warning| format!("warning: {}\n", printable(warning))));
-        text + match (self.differences_count, self.repeated, self.dry_run) {
-            (_, true, _) => "The change was made.",
-            (0, ..) => "No record differs.",
-            (_, _, true) => "This was a dry run: nothing was changed.",
-            _ if self.lagging.is_empty() => "Every serving node follows the change.",
-            _ => "The catalog has the change.",
-        }
-    }
-}
-
-impl Changed {
-    /// A sentence that names the users and shares which go. None if there are none.
-    pub fn removals(&self) -> Option<String> {
-        const NAMED_MAX: usize = 20;
-        let goes =
-            |one: &&Difference| one.change == "removed" && [Kind::Share, Kind::User].iter().any(|kind| kind.name() == one.kind);
-        let all: Vec<String> =
-            self.differences.iter().filter(goes).map(|one| format!("{} {}", one.kind, quoted(&one.name))).collect();
-        let more = if all.len() > NAMED_MAX { " and more, which --dry-run shows" } else { "" };
-        (!all.is_empty())
-            .then(|| format!("This removes {}{more}, and disconnects their clients.", all[..all.len().min(NAMED_MAX)].join(", ")))
+        let more = self.plan_count - self.plan.len() as u64;
+        text.extend((more > 0).then(|| format!("and {} more in the plan\n", count(more, "step"))));
+        text
     }
 
     /// Fails if a node may still serve without the change.
@@ -86,15 +128,76 @@ impl Changed {
     }
 }
 
-/// Makes a change through any node. It is repeated under one id, so the loss of a node or of the leader does not make it twice.
+/// What an operator wants of the catalog.
+#[derive(Debug, Clone)]
+pub enum Wish {
+    Change(Change),
+    /// Takes back the change with this number.
+    Undo(u64),
+}
+
+/// How a change is made.
+#[derive(Debug, Clone, Copy)]
+pub enum Manner {
+    DryRun,
+    /// The plan's risks become warnings.
+    AtOnce,
+    /// The function shows the risks to a person, and fails unless that person agrees.
+    AskingFirst(fn(&str) -> Result<(), Failure>),
+}
+
+/// Makes a change without asking anybody.
 pub async fn make_change(cluster: &Admin, change: Change, dry_run: bool) -> Result<Changed, Failure> {
-    let request = pb::ChangeCatalogRequest { id: rand::random_range(1..=u64::MAX), dry_run, change: Some(change) };
+    fulfil(cluster, Wish::Change(change), if dry_run { Manner::DryRun } else { Manner::AtOnce }).await
+}
+
+/// Makes a change through any node. It is repeated under one id, so the loss of a node or of the leader does not make it twice.
+pub async fn fulfil(cluster: &Admin, wish: Wish, manner: Manner) -> Result<Changed, Failure> {
+    let dry_run = matches!(manner, Manner::DryRun);
+    let (change, undo) = match wish {
+        Wish::Change(change) => (Some(change), 0),
+        Wish::Undo(number) => (None, number),
+    };
+    let change = Some(pb::ChangeCatalogRequest { id: rand::random_range(1..=u64::MAX), dry_run, change });
+    let mut request = pb::ChangeWithPlanRequest { change, undo, asks_first: matches!(manner, Manner::AskingFirst(_)), consent: 0 };
     let patient = cluster.clone().within(CHANGE_WITHIN);
-    let answer = cluster.repeating(|endpoint| patient.change_catalog(endpoint, request.clone())).await?;
-    let pb::ChangeCatalogResponse { version, differences, differences_count, warnings, lagging, repeated } = answer;
-    let differences =
-        differences.into_iter().map(|pb::CatalogDifference { change, kind, name, keys }| Difference { change, kind, name, keys });
-    Ok(Changed { dry_run, version, differences: differences.collect(), differences_count, repeated, warnings, lagging })
+    loop {
+        let response = match cluster.repeating(|endpoint| patient.change_with_plan(endpoint, request.clone())).await {
+            Err(AdminError::Refused(why)) if undo == 0 && is_of_older_node(&why) => {
+                return change_without_plan(cluster, request.change.unwrap_or_default(), manner).await;
+            }
+            response => response?,
+        };
+        match manner {
+            // The node asks again if another change has altered the risks meanwhile.
+            Manner::AskingFirst(ask) if response.awaits_consent != 0 => {
+                request.consent = response.awaits_consent;
+                ask(&Changed::of(response, true).described())?;
+            }
+            Manner::DryRun | Manner::AtOnce | Manner::AskingFirst(_) => return Ok(Changed::of(response, dry_run)),
+        }
+    }
+}
+
+/// A node refuses a call that it does not know. With TLS it does so for every role.
+fn is_of_older_node(refusal: &str) -> bool {
+    refusal.contains("who may not call") || refusal.contains("does not know this call")
+}
+
+/// Makes a change through a node that has no plans. A person is then asked only about removals.
+async fn change_without_plan(cluster: &Admin, request: pb::ChangeCatalogRequest, manner: Manner) -> Result<Changed, Failure> {
+    let patient = &cluster.clone().within(CHANGE_WITHIN);
+    let send = |request: pb::ChangeCatalogRequest| async move {
+        let outcome = cluster.repeating(|endpoint| patient.change_catalog(endpoint, request.clone())).await?;
+        Ok::<_, Failure>(Changed::of(pb::ChangeWithPlanResponse { outcome: Some(outcome), ..Default::default() }, request.dry_run))
+    };
+    if let Manner::AskingFirst(ask) = manner {
+        let trial = send(pb::ChangeCatalogRequest { dry_run: true, ..request.clone() }).await?;
+        if trial.differences.iter().any(|difference| difference.change == "removed") {
+            ask(&trial.described())?;
+        }
+    }
+    send(request).await
 }
 
 /// The records of a kind, or the one with this name.

@@ -9,6 +9,7 @@ mod domain;
 mod files;
 mod follow;
 mod members;
+mod plans;
 mod rates;
 mod repeats;
 pub(super) mod service;

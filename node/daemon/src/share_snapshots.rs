@@ -12,7 +12,7 @@ use chrono::Utc;
 use futures::future::join_all;
 use rpc::proto::v1 as pb;
 use smb::{LateClient, Snapshotting};
-use tenure_catalog::{Kind, Record, Schedule, folder_of, key, meets, quoted, snapshot_folder};
+use tenure_catalog::{Kind, Record, Schedule, folder_of, key, meets, quoted, snapshot_folder, snapshots_to_keep};
 use tenure_common::config::SnapshotCommands;
 use tenure_sdk::AdminError;
 use tonic::Status;
@@ -146,7 +146,7 @@ impl CatalogNode {
         }
         let name = format!("{}{}-{}", if is_scheduled { SCHEDULED } else { MANUAL }, Utc::now().format(STAMP.0), request.share);
         let maker = Maker { served, commands, share, id: request.share };
-        let keep = Schedule::of(share).filter(|_| is_scheduled).map(|schedule| schedule.keep);
+        let keep = if is_scheduled { snapshots_to_keep(share, smb::domain::now()) } else { None };
         if let Err(why) = maker.create(&name).await {
             // A lower number to keep has to make room also on storage that takes no more snapshots.
             let mut whys = vec![why];

@@ -4,6 +4,7 @@
 //! are plain forms without scripts, and call the services that the commands call.
 
 mod actions;
+mod changes;
 mod clients;
 mod form;
 mod gate;

@@ -7,7 +7,7 @@ const TASKS: [(&str, &[&str]); 7] = [
     ("Set up a cluster", &["init", "token", "join", "serve"]),
     (
         "Manage shares and users",
-        &["share", "user", "group", "web", "address", "domain", "idmap", "export", "apply", "import", "convert"],
+        &["share", "user", "group", "web", "address", "domain", "idmap", "export", "apply", "change", "import", "convert"],
     ),
     ("Watch the cluster", &["status", "doctor", "top", "watch", "bundle", "state"]),
     ("Find out who has a file", &["session", "file", "lock", "lease", "break", "client"]),

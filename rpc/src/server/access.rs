@@ -38,6 +38,7 @@ fn is_served(listener: Listener, service: &str, call: &str) -> bool {
             | "tenure.v1.FileServerService"
             | "tenure.v1.ManagementService"
             | "tenure.v1.MembershipService"
+            | "tenure.v1.PlanService"
             | "tenure.v1.TrafficService",
         ) => looks(call),
         (
@@ -83,6 +84,7 @@ fn looks(call: &str) -> bool {
             | "ProbePeers"
             | "WatchEvents"
             | "ReadCatalog"
+            | "ListCatalogChanges"
             | "DescribeFileServer"
             | "ListSessions"
             | "ListSessionTraffic"
@@ -122,6 +124,8 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         // ExportCatalog looks at the role again before it shows secrets.
         "tenure.v1.CatalogService" if matches!(call, "ReadCatalog" | "ExportCatalog") => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.CatalogService" => matches!(call, "ChangeCatalog" | "CreateToken") && role == Role::Admin,
+        "tenure.v1.PlanService" if looks(call) => matches!(role, Role::Admin | Role::Viewer),
+        "tenure.v1.PlanService" => call == "ChangeWithPlan" && role == Role::Admin,
         // The status page of a node shows the whole cluster.
         "tenure.v1.FileServerService" | "tenure.v1.FenceService" | "tenure.v1.TrafficService" | "tenure.v1.ManagementService"
             if looks(call) =>
@@ -186,7 +190,7 @@ pub fn caller() -> Caller {
 }
 
 /// The caller's name in the audit log.
-pub(crate) fn caller_name() -> String {
+pub fn caller_name() -> String {
     CALL.try_with(|call| Some(format!("user {}", call.person.as_ref()?))).ok().flatten().unwrap_or_else(|| caller().names())
 }
 

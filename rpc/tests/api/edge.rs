@@ -303,6 +303,7 @@ async fn reflection_lists_every_service() {
         "tenure.v1.MembershipService",
         "tenure.v1.NetlogonService",
         "tenure.v1.NodeTaskService",
+        "tenure.v1.PlanService",
         "tenure.v1.RateService",
         "tenure.v1.RepeatService",
         "tenure.v1.ShareService",

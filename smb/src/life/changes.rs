@@ -52,19 +52,39 @@ impl Life {
                 tracing::info!(user = session.user_name(), session = %session.id, "a session ends: the server requires encryption or a higher dialect now");
                 session.channels().iter().for_each(|channel| channel.connection.hand_over());
             } else {
-                for (tree, share) in session.disk_trees().iter().filter(|(tree, share)| !may_stay(&session, tree, share)) {
-                    tracing::info!(
-                        user = session.user_name(),
-                        share = share.config().name,
-                        "a client is disconnected from a share that has changed"
-                    );
-                    closing.push(self.close_opens(Arc::clone(&session), session.disconnect_tree(tree.id)));
-                }
+                closing.extend(session.disk_trees().iter().filter_map(|(tree, share)| self.review_tree(&session, tree, share)));
             }
         }
         if tokio::time::timeout(CLOSED_WITHIN, join_all(closing)).await.is_err() {
             tracing::info!("the opens of disconnected clients are still being closed");
         }
+    }
+
+    /// Takes from a tree connect what its user has lost. Returns the task that closes the opens.
+    fn review_tree(self: &Arc<Self>, session: &Arc<Session>, tree: &Tree, share: &Share) -> Option<tokio::task::JoinHandle<()>> {
+        if !may_stay(session, tree, share) {
+            tracing::info!(
+                user = session.user_name(),
+                share = share.config().name,
+                "a client is disconnected from a share that has changed"
+            );
+            return Some(self.close_opens(Arc::clone(session), session.disconnect_tree(tree.id)));
+        }
+        let standing = Some(share.config().standing(&session.logon_token()));
+        let has_changed = std::mem::replace(&mut *tree.standing.lock(), standing) != standing;
+        has_changed.then(|| tokio::spawn(Arc::clone(self).close_opens_without_rights(Arc::clone(session), tree.id)))
+    }
+
+    async fn close_opens_without_rights(self: Arc<Self>, session: Arc<Session>, tree: u32) {
+        let token = session.logon_token();
+        let mut lost = Vec::new();
+        for open in session.opens().iter().filter(|open| open.tree == tree) {
+            if open.has_lost_rights(Arc::clone(&token)).await {
+                tracing::info!(user = session.user_name(), path = %open.path(), "an open is closed, because its user has lost the rights to it");
+                lost.extend(session.remove_open(open.id));
+            }
+        }
+        self.release(&session, lost).await;
     }
 
     /// False if the session's user may no longer log on.

@@ -74,7 +74,9 @@ impl Mount {
         all.into_iter().filter_map(|(applies, warning)| applies.then_some(warning)).collect()
     }
 
-    pub(crate) fn ignores_owners(&self) -> bool {
+    /// True if the mount accepts a chown or a chmod, and does not carry it out.
+    #[doc(hidden)]
+    pub fn ignores_owners(&self) -> bool {
         self.shortcomings.read().ignores_owners
     }
 

@@ -161,8 +161,11 @@ impl Volume {
     }
 
     pub(super) fn own_special(&self, file: &OwnedFd, (uid, gid): (Option<u32>, Option<u32>)) -> Result<()> {
-        chownat(file, "", uid.map(Uid::from_raw), gid.map(Gid::from_raw), AtFlags::EMPTY_PATH)?;
-        self.confirm_rights(file, (uid, gid), None)
+        match chownat(file, "", uid.map(Uid::from_raw), gid.map(Gid::from_raw), AtFlags::EMPTY_PATH) {
+            // Windows permissions need no owner on the host, so they work on storage that squashes root.
+            Err(rustix::io::Errno::PERM) if !self.is_unix() => Ok(()),
+            changed => changed.map_err(Error::from).and_then(|()| self.confirm_rights(file, (uid, gid), None)),
+        }
     }
 
     /// Deletes a special file, unless its name has gone to something else.

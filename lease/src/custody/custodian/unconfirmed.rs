@@ -3,10 +3,13 @@
 //! The table gets such a change before the server returns its folder, so a repeat at another server
 //! finds it. Most replies are delivered before that, and cost no log entry.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use xxhash_rust::xxh3::xxh3_64;
+
 use super::{Borrowed, Custodian};
+use crate::case::fold;
 use crate::custody::Folder;
 use crate::intent::{Intent, RequestKey};
 
@@ -14,6 +17,8 @@ use crate::intent::{Intent, RequestKey};
 pub(super) struct Unconfirmed {
     /// The last change in each [slot](RequestKey::slot), while the server has its folder.
     by_slot: BTreeMap<u64, Arc<Intent>>,
+    /// The hash of the old path of each such change, with its slot.
+    by_path: BTreeSet<(u64, u64)>,
     /// The changes that the server has to send now.
     due: Vec<Arc<Intent>>,
 }
@@ -22,10 +27,30 @@ fn folder_of(change: &Intent) -> Folder {
     Folder::beside(&change.file, change.folder)
 }
 
+fn hash_of(path: &str) -> u64 {
+    xxh3_64(fold(path).as_bytes())
+}
+
 impl Unconfirmed {
     pub(super) fn make_due(&mut self, folder: Folder) {
-        self.due.extend(self.by_slot.values().filter(|change| folder_of(change) == folder).cloned());
-        self.by_slot.retain(|_, change| folder_of(change) != folder);
+        let slots: Vec<u64> =
+            self.by_slot.iter().filter(|(_, change)| folder_of(change) == folder).map(|(slot, _)| *slot).collect();
+        for slot in slots {
+            let change = self.remove(slot);
+            self.due.extend(change);
+        }
+    }
+
+    fn insert(&mut self, slot: u64, change: Arc<Intent>) {
+        self.remove(slot);
+        self.by_path.insert((hash_of(&change.path), slot));
+        self.by_slot.insert(slot, change);
+    }
+
+    fn remove(&mut self, slot: u64) -> Option<Arc<Intent>> {
+        let change = self.by_slot.remove(&slot)?;
+        self.by_path.remove(&(hash_of(&change.path), slot));
+        Some(change)
     }
 }
 
@@ -38,7 +63,7 @@ impl Custodian {
         // The table would refuse a record that names a closed open.
         let change = Arc::new(Intent { through: None, ..change });
         if has_folder {
-            self.unconfirmed.by_slot.insert(key.slot, change);
+            self.unconfirmed.insert(key.slot, change);
         } else {
             self.unconfirmed.due.push(change);
         }
@@ -49,16 +74,27 @@ impl Custodian {
     pub fn take_unconfirmed(&mut self, slot: u64, matches: impl Fn(RequestKey) -> bool) -> Option<Arc<Intent>> {
         let is_taken = |change: &Arc<Intent>| change.key.is_some_and(|key| key.slot == slot && matches(key));
         if self.unconfirmed.by_slot.get(&slot).is_some_and(is_taken) {
-            return self.unconfirmed.by_slot.remove(&slot);
+            return self.unconfirmed.remove(slot);
         }
         let place = self.unconfirmed.due.iter().position(is_taken)?;
         Some(self.unconfirmed.due.remove(place))
     }
 
+    /// Removes the unsent changes whose repeats would take a new file from this path.
+    #[doc(hidden)]
+    pub fn take_unconfirmed_at(&mut self, path: impl FnOnce() -> String) -> Vec<Arc<Intent>> {
+        if self.unconfirmed.by_path.is_empty() {
+            return Vec::new();
+        }
+        let hash = hash_of(&path());
+        let slots: Vec<u64> = self.unconfirmed.by_path.range((hash, 0)..=(hash, u64::MAX)).map(|(_, slot)| *slot).collect();
+        slots.into_iter().filter_map(|slot| self.unconfirmed.remove(slot)).collect()
+    }
+
     /// Removes all unsent changes. A server that stops returns no folder, and has to record them.
     #[doc(hidden)]
     pub fn take_all_unconfirmed(&mut self) -> Vec<Arc<Intent>> {
-        let Unconfirmed { by_slot, due } = std::mem::take(&mut self.unconfirmed);
+        let Unconfirmed { by_slot, due, .. } = std::mem::take(&mut self.unconfirmed);
         due.into_iter().chain(by_slot.into_values()).collect()
     }
 

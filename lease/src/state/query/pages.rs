@@ -46,6 +46,7 @@ impl View {
                 file: file.key().clone(),
                 name: Arc::clone(file.name()),
                 access: open.access.0,
+                share: open.share_id,
             });
             kept.collect()
         };
@@ -66,6 +67,8 @@ pub struct KeptOpen {
     pub name: Arc<str>,
     /// The access mask that was granted.
     pub access: u32,
+    /// The share that it goes through.
+    pub share: crate::id::ShareId,
 }
 
 /// The first by this key, at most so many, in order.

@@ -94,8 +94,8 @@ impl Config {
         let listen = resolve("listen", written.as_ref());
         let (http, admin) =
             (resolve("http.listen", file.http.listen.as_ref()), resolve("admin.listen", file.admin.listen.as_ref()));
-        let nfs = file.nfs.as_ref().and_then(|nfs| Some(Nfs::read(nfs, resolve("nfs.listen", Some(&nfs.listen))?)));
         let front = file.smb.as_ref().and_then(|smb| resolve("smb.listen", Some(&smb.listen)));
+        let nfs = file.nfs.as_ref().map(|nfs| Nfs::read(nfs, resolve("nfs.listen", nfs.listen.as_ref()), front));
         let (cluster, node, written, listen, data) = (cluster?, node?.0, written?, listen?, data?);
         let members: BTreeMap<NodeId, String> =
             file.members.unwrap_or_default().into_iter().map(|(id, address)| (id.0, address)).collect();

@@ -18,8 +18,8 @@ const LEASE_TIMES: RangeInclusive<Duration> = Duration::from_secs(10)..=Duration
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Written {
-    #[serde(deserialize_with = "place::of_nfs")]
-    pub(super) listen: Place,
+    #[serde(default, deserialize_with = "place::of_nfs")]
+    pub(super) listen: Option<Place>,
     lease_time: Option<Period>,
     privileged_port: Option<bool>,
 }
@@ -27,6 +27,8 @@ pub(crate) struct Written {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Nfs {
     pub listen: SocketAddr,
+    /// The file has no `nfs.listen`, so the node listens only from the first export on.
+    pub is_on_demand: bool,
     /// A client that is silent for so long loses its opens and locks.
     pub lease_time: Duration,
     /// Clients have to use a port below 1024.
@@ -36,22 +38,27 @@ pub struct Nfs {
 impl Nfs {
     /// The server as the documents show it.
     pub(super) fn example() -> Nfs {
-        Nfs { listen: SocketAddr::from(([0, 0, 0, 0], 2049)), lease_time: LEASE_TIME, privileged_port: true }
+        Nfs { listen: SocketAddr::from(([0, 0, 0, 0], 2049)), is_on_demand: false, lease_time: LEASE_TIME, privileged_port: true }
     }
 
     /// The settings of a node whose file has no `[nfs]`. It listens on the IP address of its SMB server.
     pub fn beside(smb: SocketAddr) -> Nfs {
-        Nfs { listen: SocketAddr::new(smb.ip(), Nfs::example().listen.port()), ..Nfs::example() }
+        Nfs { listen: SocketAddr::new(smb.ip(), Nfs::example().listen.port()), is_on_demand: true, ..Nfs::example() }
     }
 
-    pub(super) fn read(written: &Written, listen: SocketAddr) -> Nfs {
+    /// `listen` and `smb` are the addresses of the two servers, as far as the file has them.
+    pub(super) fn read(written: &Written, listen: Option<SocketAddr>, smb: Option<SocketAddr>) -> Nfs {
+        let place = match listen {
+            Some(listen) => Nfs { listen, ..Nfs::example() },
+            None => smb.map_or_else(Nfs::example, Nfs::beside),
+        };
         let lease_time = written.lease_time.map_or(LEASE_TIME, |Period(time)| time);
-        Nfs { listen, lease_time, privileged_port: written.privileged_port.unwrap_or(true) }
+        Nfs { lease_time, privileged_port: written.privileged_port.unwrap_or(true), ..place }
     }
 
     pub(super) fn written(self) -> Written {
         Written {
-            listen: self.listen.into(),
+            listen: (!self.is_on_demand).then(|| self.listen.into()),
             lease_time: Some(Period(self.lease_time)),
             privileged_port: Some(self.privileged_port),
         }
@@ -66,7 +73,8 @@ pub(super) fn check(config: &Config, faults: &mut Faults) {
     faults.unless(LEASE_TIMES.contains(&nfs.lease_time), || {
         format!("nfs.lease_time ({:?}) must be from 10s to 5m, such as \"90s\"", nfs.lease_time)
     });
-    let covers = |ip: std::net::IpAddr| nfs.listen.ip().is_unspecified() && (nfs.listen.is_ipv6() || ip.is_ipv4());
+    let covers =
+        |ip: std::net::IpAddr| nfs.is_on_demand || nfs.listen.ip().is_unspecified() && (nfs.listen.is_ipv6() || ip.is_ipv4());
     faults.unless(config.smb.iter().flat_map(|smb| &smb.addresses).all(|address| covers(address.ip)), || {
         format!(
             "nfs.listen ({}) does not cover all of smb.addresses: write \"[::]:2049\", or \"0.0.0.0:2049\" if all are IPv4",

@@ -119,8 +119,8 @@ pub(super) fn of_smb<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Place
 }
 
 /// Reads the address of the NFS server, whose port is 2049 by default.
-pub(super) fn of_nfs<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Place, D::Error> {
-    with_port(deserializer, 2049)
+pub(super) fn of_nfs<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Place>, D::Error> {
+    with_port(deserializer, 2049).map(Some)
 }
 
 fn with_port<'de, D: Deserializer<'de>>(deserializer: D, port: u16) -> Result<Place, D::Error> {

@@ -1,15 +1,17 @@
-//! Closes the disconnected opens of disabled and removed users.
+//! Closes the disconnected opens of users who are disabled, removed, or kept out of a share.
 //!
 //! Each node ends such a user's sessions. A disconnected open has no session, and would keep other
 //! users from its file until its timeout.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{Catalog, Order, View, case};
+use lease::{Catalog, Order, ShareId, View, case};
 use raft::Consistency;
 use rpc::proto::v1::change_catalog_request::Change;
-use tenure_catalog::{Kind, Record, key};
+use smb::auth::Directory as _;
+use tenure_catalog::{Accounts, Kind, Record, key, share_spec};
 use tokio::time::sleep;
 use tonic::Status;
 
@@ -18,8 +20,13 @@ use super::CatalogNode;
 const ORDERS_PER_CALL: usize = 256;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
+/// True if a change between these two catalogs may have barred a user.
+pub(super) fn may_bar_users(before: &Catalog, after: &Catalog) -> bool {
+    [Kind::User, Kind::Group, Kind::Share].into_iter().any(|kind| after.may_differ(before, kind as u8))
+}
+
 impl CatalogNode {
-    /// Closes barred users' disconnected opens after each change of the users. At its start, the
+    /// Closes barred users' disconnected opens after each change. At its start, the
     /// node does so for disabled users only, because the catalog has no trace of removed ones.
     ///
     /// Every file server does this, because the node that has made the change may die before it
@@ -45,13 +52,14 @@ impl CatalogNode {
                 sleep(RETRY_PAUSE).await;
             }
             last_checked = catalog;
-            if applied.wait_for(|next| next.may_differ(&last_checked, Kind::User as u8)).await.is_err() {
+            if applied.wait_for(|next| may_bar_users(&last_checked, next)).await.is_err() {
                 return;
             }
         }
     }
 
-    /// Closes the opens of users who are disabled, or have been removed since the catalog `before`.
+    /// Closes the opens of users who are disabled, whom their share's lists keep out, or who have
+    /// been removed since the catalog `before`.
     ///
     /// If `change` was resent, `before` may already lack the user whom it removes.
     pub(super) async fn close_opens_of_barred_users(&self, before: &Catalog, change: Option<&Change>) -> Result<(), Status> {
@@ -72,7 +80,17 @@ impl CatalogNode {
             // The node's file of users may still have that name.
             None => was_user(name) && self.front().is_none_or(|front| front.users.identity(name).is_none()),
         };
-        let barred: Vec<_> = kept.iter().filter(|open| open.user.as_deref().is_some_and(is_barred)).map(|open| open.id).collect();
+        let accounts = Accounts::new(newest.clone(), None);
+        let used: BTreeSet<u64> = kept.iter().map(|open| open.share.get()).collect();
+        let shares = Record::all(&newest, Kind::Share).filter(|share| share.parsed(key::ID).is_some_and(|id| used.contains(&id)));
+        let shares: BTreeMap<_, _> =
+            shares.filter_map(|share| share_spec(&share, &newest)).map(|spec| (spec.share, spec)).collect();
+        let is_kept_out = |share: ShareId, name: &str| {
+            shares.get(&share).zip(accounts.identity(name)).is_some_and(|(share, user)| !share.lists_admit(&user))
+        };
+        let barred =
+            kept.iter().filter(|open| open.user.as_deref().is_some_and(|name| is_barred(name) || is_kept_out(open.share, name)));
+        let barred: Vec<_> = barred.map(|open| open.id).collect();
         for opens in barred.chunks(ORDERS_PER_CALL) {
             self.enter(opens.iter().copied().map(Order::CloseKept).collect()).await.map_err(Status::deadline_exceeded)?;
         }

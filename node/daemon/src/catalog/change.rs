@@ -10,11 +10,14 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use smb::Sid;
 use smb::domain::{Query, look_up};
+use tenure_catalog::history::Author;
 use tenure_catalog::{Capacity, Draft, Kind, OWN_DOMAIN, Record, Refusal, differences, document, key, needed_level, quoted};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 
+use super::barred_users::may_bar_users;
 use super::domain::host_ids;
+use super::plans::{self, Drafted};
 use super::{CatalogNode, aside};
 
 /// How long the node waits for a leader before it refuses a read or a change.
@@ -25,6 +28,13 @@ const FIRST_RAISE_WITHIN: Duration = Duration::from_secs(10);
 const REPEAT_FOR: Duration = Duration::from_secs(20);
 /// The longest pause before a repeat, in milliseconds.
 const PAUSE_MILLIS_MAX: u64 = 50;
+
+/// What an operator wants of the catalog.
+enum Edit {
+    Asked(Change),
+    /// Takes back the change with this number.
+    Undo(u64),
+}
 
 async fn pause() {
     sleep(Duration::from_millis(rand::random_range(1..=PAUSE_MILLIS_MAX))).await;
@@ -131,43 +141,76 @@ impl CatalogNode {
         }
     }
 
-    /// Carries out `ChangeCatalog`.
-    pub(super) async fn change(self: &Arc<Self>, request: pb::ChangeCatalogRequest) -> Result<pb::ChangeCatalogResponse, Status> {
-        let pb::ChangeCatalogRequest { id, dry_run, change } = request;
-        let change = Arc::new(change.ok_or_else(|| Status::invalid_argument("change: the request names none"))?);
+    /// Carries out `ChangeWithPlan`. `what` is the command in words.
+    pub(super) async fn change(
+        self: &Arc<Self>,
+        request: pb::ChangeWithPlanRequest,
+        what: String,
+    ) -> Result<pb::ChangeWithPlanResponse, Status> {
+        let pb::ChangeWithPlanRequest { change, undo, asks_first, consent } = request;
+        let pb::ChangeCatalogRequest { id, dry_run, change } = change.unwrap_or_default();
+        let edit = Arc::new(match change {
+            _ if undo != 0 => Edit::Undo(undo),
+            Some(change) => Edit::Asked(change),
+            None => return Err(Status::invalid_argument("change: the request names none")),
+        });
+        let author = Author { who: rpc::caller_name(), address: rpc::caller().place(), what, time: smb::domain::now() };
         let prepare = |draft: Draft| async {
             let unchanged = draft.clone();
-            let (draft, drafted) = self.draft(draft, Arc::clone(&change)).await?;
-            Ok((if dry_run { unchanged } else { draft }, drafted))
+            let (draft, mut drafted) = self.draft(draft, Arc::clone(&edit), &author).await?;
+            let risks = drafted.plan.consent().filter(|_| drafted.outcome.differences_count > 0);
+            drafted.awaits_consent = risks.filter(|risks| asks_first && !dry_run && *risks != consent);
+            Ok((if dry_run || drafted.awaits_consent.is_some() { unchanged } else { draft }, drafted))
         };
         let before = self.applied();
         let (catalog, drafted) = self.transact(if id == 0 { rand::random() } else { id }, prepare).await?;
-        let (mut response, shares) =
-            drafted.unwrap_or((pb::ChangeCatalogResponse { repeated: true, ..Default::default() }, Vec::new()));
-        response.version = catalog.version();
-        if !dry_run {
-            if catalog.count(Kind::Idmap as u8) > 0 && catalog.may_differ(&before, Kind::Idmap as u8) {
-                match self.ask_for_ids(&[]).await {
-                    Ok(version) => response.version = version,
-                    Err(status) => response.warnings.push(status.message().to_owned()),
-                }
-            }
-            let request = pb::AwaitCatalogRequest { version: response.version, shares: shares.clone() };
-            let (problems, lagging) = self.await_members(request).await;
-            response.warnings.extend(problems.into_iter().chain(self.unenforced_sizes(&before, &shares)));
-            response.lagging = lagging;
-            // A second `user disable` changes no record, and still has to close the opens.
-            let sets_user = matches!(&*change, Change::Set(record) if record.kind == Kind::User.name());
-            if (response.repeated || sets_user || catalog.may_differ(&before, Kind::User as u8))
-                && let Err(why) = self.close_opens_of_barred_users(&before, Some(&change)).await
-            {
-                let why = why.message();
-                response.warnings.push(format!(
-                    "a disabled or removed user may still have open files ({why}): run tenure session end --user NAME"
-                ));
+        let repeated =
+            || Drafted { outcome: pb::ChangeCatalogResponse { repeated: true, ..Default::default() }, ..Drafted::default() };
+        let Drafted { mut outcome, shares, plan, values, number, awaits_consent } = drafted.unwrap_or_else(repeated);
+        outcome.version = catalog.version();
+        let is_made = !dry_run && awaits_consent.is_none();
+        if is_made {
+            aside(move || plans::audit_values(&author, &values)).await?;
+            self.await_effects(&edit, [&before, &catalog], &shares, &mut outcome).await;
+        }
+        Ok(pb::ChangeWithPlanResponse {
+            outcome: Some(outcome),
+            plan: plan.steps(),
+            plan_count: plan.count(),
+            awaits_consent: awaits_consent.unwrap_or_default(),
+            number: if is_made { number } else { 0 },
+        })
+    }
+
+    /// Waits until the nodes follow a change of these shares, and adds their warnings.
+    async fn await_effects(
+        self: &Arc<Self>,
+        edit: &Edit,
+        [before, catalog]: [&Catalog; 2],
+        shares: &[u64],
+        response: &mut pb::ChangeCatalogResponse,
+    ) {
+        if catalog.count(Kind::Idmap as u8) > 0 && catalog.may_differ(before, Kind::Idmap as u8) {
+            match self.ask_for_ids(&[]).await {
+                Ok(version) => response.version = version,
+                Err(status) => response.warnings.push(status.message().to_owned()),
             }
         }
-        Ok(response)
+        let request = pb::AwaitCatalogRequest { version: response.version, shares: shares.to_vec() };
+        let (problems, lagging) = self.await_members(request).await;
+        response.warnings.extend(problems.into_iter().chain(self.unenforced_sizes(before, shares)));
+        response.lagging = lagging;
+        let change = if let Edit::Asked(change) = edit { Some(change) } else { None };
+        // A second `user disable` changes no record, and still has to close the opens.
+        let sets_user = matches!(change, Some(Change::Set(record)) if record.kind == Kind::User.name());
+        if (response.repeated || sets_user || may_bar_users(before, catalog))
+            && let Err(why) = self.close_opens_of_barred_users(before, change).await
+        {
+            let why = why.message();
+            response.warnings.push(format!(
+                "a disabled, denied or removed user may still have open files ({why}): run tenure session end --user NAME"
+            ));
+        }
     }
 
     /// A warning for each of these shares that has got a new size which its file system does not enforce.
@@ -183,16 +226,12 @@ impl CatalogNode {
             .collect()
     }
 
-    /// Drafts and checks an operator's change. Also returns its response so far, and the ids of the shares that it adds or changes.
-    async fn draft(
-        self: &Arc<Self>,
-        mut draft: Draft,
-        change: Arc<Change>,
-    ) -> Result<(Draft, (pb::ChangeCatalogResponse, Vec<u64>)), Status> {
-        let imports = matches!(*change, Change::ImportFiles(true)) && !draft.files_imported();
+    /// Drafts, checks and plans an operator's change.
+    async fn draft(self: &Arc<Self>, mut draft: Draft, edit: Arc<Edit>, author: &Author) -> Result<(Draft, Drafted), Status> {
+        let imports = matches!(*edit, Edit::Asked(Change::ImportFiles(true))) && !draft.files_imported();
         let mut warnings = if imports { self.import_files(&mut draft).await? } else { Vec::new() };
         let node = Arc::clone(self);
-        let mut draft = aside(move || node.edit(&mut draft, &change).map(|()| draft)).await??;
+        let mut draft = aside(move || node.edit(&mut draft, &edit).map(|()| draft)).await??;
         if let Some(feature) = draft.needs_membership() {
             self.require_level(&feature, lease::MEMBERSHIP_SINCE).await?;
         }
@@ -223,17 +262,21 @@ impl CatalogNode {
         if !imports && !checked.is_empty() {
             warnings.extend(self.check_with_members(checked, &draft).await?);
         }
-        Ok((draft, (pb::ChangeCatalogResponse { differences, differences_count, warnings, ..Default::default() }, shares)))
+        let outcome = pb::ChangeCatalogResponse { differences, differences_count, warnings, ..Default::default() };
+        let author = author.clone();
+        aside(move || Drafted::complete(draft, Drafted { outcome, shares, ..Drafted::default() }, &author, imports)).await
     }
 
-    fn edit(&self, draft: &mut Draft, change: &Change) -> Result<(), Refusal> {
-        match change {
-            Change::Add(record) => draft.add(record),
-            Change::Set(record) => self.refuse_if_in_files(draft, record).and_then(|()| draft.set(record)),
-            Change::Remove(record) => self.refuse_if_in_files(draft, record).and_then(|()| draft.remove(record)),
-            Change::Document(text) => draft.apply(&document::read(text)?),
-            Change::ImportFiles(_) => Ok(()),
+    fn edit(&self, draft: &mut Draft, edit: &Edit) -> Result<(), Refusal> {
+        match edit {
+            Edit::Asked(Change::Add(record)) => draft.add(record),
+            Edit::Asked(Change::Set(record)) => self.refuse_if_in_files(draft, record).and_then(|()| draft.set(record)),
+            Edit::Asked(Change::Remove(record)) => self.refuse_if_in_files(draft, record).and_then(|()| draft.remove(record)),
+            Edit::Asked(Change::Document(text)) => draft.apply(&document::read(text)?),
+            Edit::Asked(Change::ImportFiles(_)) => Ok(()),
+            Edit::Undo(number) => draft.undo(*number),
         }?;
+        draft.delay_deletions(smb::domain::now());
         if !draft.files_imported() {
             draft.changed().filter_map(|(_, after)| after).try_for_each(|record| self.check_against_files(record))?;
         }

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use lease::CatalogKey;
+use lease::{Catalog, CatalogKey};
 use rpc::proto::v1 as pb;
 use rustix::fs::Access;
 use smb::auth::Users;
 use smb::files::{History, MountTable};
-use tenure_catalog::{Draft, Kind, Record, Refusal, address_of, folder_of, key, overlap, quoted, user_record};
+use tenure_catalog::{Draft, Kind, Record, Refusal, address_of, folder_of, key, overlap, quoted, share_spec, user_record};
 use tenure_common::config::{Period, share_record};
 use tonic::Status;
 
@@ -19,6 +19,8 @@ use super::{CatalogNode, aside};
 
 /// How long the file systems of the changed shares may take to answer.
 const FOLDERS_WITHIN: Duration = Duration::from_secs(5);
+/// The part of that time in which the node looks for private files.
+const SURVEYS_WITHIN: Duration = Duration::from_secs(3);
 /// How long a member may take to send its files.
 const FILES_WITHIN: Duration = Duration::from_secs(60);
 const IMPORT_FIRST: &str =
@@ -58,6 +60,9 @@ impl CatalogNode {
             | Kind::Authority
             | Kind::Web
             | Kind::WebLogon
+            | Kind::PastChange
+            | Kind::Reversal
+            | Kind::SecretReversal
             | Kind::Token => false,
         }
     }
@@ -135,6 +140,7 @@ impl CatalogNode {
             records.filter_map(|record| Some(Record::of_message(Kind::named(&record.kind).ok()?, record))).collect();
         let (file_shares, applied) = (if request.files_imported { Vec::new() } else { self.file_shares() }, self.applied());
         let mut folders = BTreeMap::new();
+        let survey_deadline = Instant::now() + SURVEYS_WITHIN;
         for record in &records {
             if !request.files_imported {
                 self.check_against_files(record).map_err(|refusal| refusal.to_string())?;
@@ -148,6 +154,7 @@ impl CatalogNode {
                 let before = Record::find(&applied, record.kind, &record.name);
                 let folder =
                     self.check_served(record, before.as_ref()).map_err(|why| format!("{record} cannot be served: {why}"))?;
+                refuse_exposure(record, before.as_ref(), survey_deadline)?;
                 // A share inside another is reached from that one's root, without following a link.
                 folders.extend(folder.filter(|_| record.text("inside").is_none()).map(|folder| (record.name.as_str(), folder)));
             }
@@ -285,6 +292,20 @@ impl CatalogNode {
         }
         draft.put(draft.single(Kind::Cluster).with("files_imported", true));
         Ok(warnings)
+    }
+}
+
+/// Gives a share that loses `permissions=unix` the check of a new share without that key. It blocks.
+fn refuse_exposure(share: &Record, before: Option<&Record>, deadline: Instant) -> Result<(), String> {
+    let was_unix = before.is_some_and(|before| before.text(key::PERMISSIONS) == Some("unix"));
+    if !was_unix || share.text(key::PERMISSIONS).is_some() {
+        return Ok(());
+    }
+    let Some(spec) = share_spec(share, &Catalog::default()) else { return Ok(()) };
+    match spec.ignored_permissions(deadline) {
+        Ok(None) => Ok(()),
+        Ok(Some(why)) => Err(format!("{share} would lose its key permissions, but {why}")),
+        Err(error) => Err(format!("{share} would lose its key permissions, and the node cannot look for private files: {error}")),
     }
 }
 

@@ -23,7 +23,8 @@ use super::CatalogNode;
 const BEHIND_MAX: Duration = Duration::from_secs(5);
 /// How often the node looks again for the interfaces of addresses that name none.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
-/// How long a change waits for a removed address to leave the machine.
+/// How long a change waits for a removed address to leave the machine, and for the probe of a new
+/// one.
 const ADDRESSES_WITHIN: Duration = Duration::from_secs(2);
 /// The name of the interface, for operators, if the machine has none in an address's network.
 const NO_INTERFACE: &str = "in that network";
@@ -108,7 +109,10 @@ impl CatalogNode {
             let warnings = front.shares.review(&slot).await;
             (!warnings.is_empty()).then(|| format!("serves share {name}, but {}", warnings.join("; ")))
         });
-        Ok(pb::AwaitCatalogResponse { problems: join_all(problem).await.into_iter().flatten().collect() })
+        let problems = join_all(problem).await.into_iter().flatten();
+        // A slower probe shows its result in the status.
+        timeout(ADDRESSES_WITHIN, front.pool.probed()).await.ok();
+        Ok(pb::AwaitCatalogResponse { problems: problems.chain(front.pool.conflicts()).collect() })
     }
 
     pub(crate) async fn follow_applied(&self) {
@@ -116,6 +120,8 @@ impl CatalogNode {
         let catalog = self.applied();
         let Some(front) = self.front.as_ref().filter(|_| catalog.version() > 0) else { return };
         let imported = Record::single(&catalog, Kind::Cluster).flag(key::FILES_IMPORTED);
+        let unprobed = Record::all(&catalog, Kind::Address).filter(|record| !record.flag(key::PROBE));
+        front.pool.set_unprobed(unprobed.filter_map(|record| Some(address_of(&record)?.ip)).collect());
         front.pool.set_addresses(self.addresses(&catalog, imported));
         if followed.as_ref().is_some_and(|followed| followed.version() == catalog.version()) {
             return;

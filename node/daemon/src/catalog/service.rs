@@ -17,11 +17,13 @@ use rpc::proto::v1::management_service_server::ManagementServiceServer;
 use rpc::proto::v1::member_service_server::{MemberService, MemberServiceServer};
 use rpc::proto::v1::netlogon_service_server::NetlogonServiceServer;
 use rpc::proto::v1::node_task_service_server::NodeTaskServiceServer;
+use rpc::proto::v1::plan_service_server::PlanServiceServer;
 use rpc::proto::v1::rate_service_server::RateServiceServer;
 use rpc::proto::v1::repeat_service_server::RepeatServiceServer;
 use rpc::proto::v1::traffic_service_server::TrafficServiceServer;
 use rpc::proto::v1::trust_service_server::TrustServiceServer;
 use rpc::tls::Role;
+use tenure_catalog::plan::is_warning;
 use tenure_catalog::{Draft, Kind, Record, Type, document, key, quoted, truth};
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
@@ -42,6 +44,7 @@ impl CatalogNode {
         let service = Service(Arc::clone(self));
         Routes::new(CatalogServiceServer::new(service.clone()).max_decoding_message_size(CATALOG_MESSAGE_BYTES_MAX))
             .add_service(MemberServiceServer::new(service.clone()).max_decoding_message_size(CATALOG_MESSAGE_BYTES_MAX))
+            .add_service(PlanServiceServer::new(service.clone()).max_decoding_message_size(CATALOG_MESSAGE_BYTES_MAX))
             .add_service(CertificateServiceServer::new(service.clone()))
             .add_service(DomainServiceServer::new(service.clone()))
             .add_service(NetlogonServiceServer::new(service.clone()))
@@ -107,7 +110,7 @@ impl CatalogNode {
 }
 
 /// A change in words, with its keys. Only flags have their values, since others may be secret.
-fn described(change: Option<&Change>) -> String {
+pub(super) fn described(change: Option<&Change>) -> String {
     let of = |verb: &str, record: &pb::CatalogRecord| {
         let kind = Kind::named(&record.kind).ok();
         let key_of = |setting: &pb::CatalogSetting| {
@@ -159,11 +162,11 @@ impl CatalogService for Service {
     }
 
     async fn change_catalog(&self, request: Request<pb::ChangeCatalogRequest>) -> Answer<pb::ChangeCatalogResponse> {
-        let request = request.into_inner();
-        if request.dry_run {
-            return self.0.change(request).await.map(Response::new);
-        }
-        self.0.audited((described(request.change.as_ref()), String::new()), |node| async move { node.change(request).await }).await
+        let request = pb::ChangeWithPlanRequest { change: Some(request.into_inner()), ..Default::default() };
+        let pb::ChangeWithPlanResponse { outcome, plan, .. } = self.0.change_audited(request).await?;
+        let mut outcome = outcome.unwrap_or_default();
+        outcome.warnings.extend(plan.into_iter().filter(is_warning).map(|step| step.text));
+        Ok(Response::new(outcome))
     }
 
     async fn create_token(&self, _: Request<pb::CreateTokenRequest>) -> Answer<pb::CreateTokenResponse> {

@@ -6,16 +6,17 @@ use std::time::Duration;
 
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
-use rpc::proto::v1::catalog_service_server::CatalogService as _;
 use rpc::proto::v1::change_catalog_request::Change;
 use rpc::proto::v1::file_server_service_server::FileServerService as _;
 use rpc::proto::v1::management_service_server::ManagementService as _;
+use rpc::proto::v1::plan_service_server::PlanService as _;
 use tenure_catalog::{Kind, Record, Type, quoted};
 use tenure_common::output::Report as _;
 use tenure_common::status::tasks::EndedSessions;
 use tenure_common::status::unfenced;
 use tonic::{Request, Status};
 
+use super::changes;
 use super::form::Fields;
 use super::html::{Html, Visit, html, warnings};
 use super::records::{self, field_names, shown_value};
@@ -30,6 +31,8 @@ const DONE_FORMS_MAX: usize = 1024;
 /// The result of an action, with its message.
 pub(super) enum Outcome {
     Done(Html),
+    /// Nothing has changed, because the administrator has to agree to the plan's risks first.
+    Asking(Html),
     /// This node is about to give its addresses away, and the browser has to ask again afterwards.
     Leaving(Html),
 }
@@ -48,6 +51,9 @@ pub(super) async fn run(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Sta
         return Ok(Outcome::Done(success(REPEATED, &[])));
     }
     let outcome = call(visit, form).await?;
+    if matches!(outcome, Outcome::Asking(_)) {
+        return Ok(outcome);
+    }
     let mut done = visit.site.done_forms.lock();
     done.push_front(form.id);
     done.truncate(DONE_FORMS_MAX);
@@ -57,7 +63,12 @@ pub(super) async fn run(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Sta
 async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
     let (service, text, reason) = (&visit.site.service, |name| form.get(name).to_owned(), String::new());
     Ok(Outcome::Done(match form.get("action") {
-        "add" | "set" | "remove" => change(visit, form).await?,
+        "add" | "set" | "remove" => return change(visit, form).await,
+        "undo" => {
+            let number = form.get("number").parse().map_err(|_| malformed("number"))?;
+            let response = service.change_with_plan(Request::new(changes::request(form, None, number))).await?.into_inner();
+            return Ok(outcome_of(visit, form, response, format!("Undid change {number}.")));
+        }
         "take-snapshot" => {
             let taken = service.take_snapshot(Request::new(pb::TakeSnapshotRequest { share: text("share") })).await?.into_inner();
             let late = taken
@@ -138,7 +149,7 @@ fn settings(now: &Record, form: &Fields) -> Result<Vec<pb::CatalogSetting>, Stat
     Ok(settings)
 }
 
-async fn change(visit: &Visit<'_>, form: &Fields) -> Result<Html, Status> {
+async fn change(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
     let kind = [Kind::Share, Kind::User, Kind::Group].into_iter().find(|kind| kind.name() == form.get("kind"));
     let (kind, name) = (kind.ok_or_else(|| malformed("kind"))?, form.get("name"));
     let record = |settings| pb::CatalogRecord { kind: kind.name().to_owned(), name: name.to_owned(), settings };
@@ -156,17 +167,27 @@ async fn change(visit: &Visit<'_>, form: &Fields) -> Result<Html, Status> {
         "set" => ("Changed", Change::Set(record(settings(&records::named(visit, kind, name).await?, form)?))),
         _ => ("Removed", Change::Remove(record(Vec::new()))),
     };
-    let request = pb::ChangeCatalogRequest { id: form.id, dry_run: false, change: Some(change) };
-    let mut changed = visit.site.service.change_catalog(Request::new(request)).await?.into_inner();
-    if kind == Kind::Share && form.get("action") == "add" {
-        unfenced::warn(&visit.site.node().others, name, &mut changed.warnings).await;
+    let mut response =
+        visit.site.service.change_with_plan(Request::new(changes::request(form, Some(change), 0))).await?.into_inner();
+    if kind == Kind::Share && form.get("action") == "add" && response.awaits_consent == 0 {
+        unfenced::warn(&visit.site.node().others, name, &mut response.outcome.get_or_insert_default().warnings).await;
     }
+    Ok(outcome_of(visit, form, response, format!("{verb} the {} {}.", kind.name(), quoted(name))))
+}
+
+/// The message for a change of the catalog. `done` is its first sentence if a record has changed.
+fn outcome_of(visit: &Visit<'_>, form: &Fields, mut response: pb::ChangeWithPlanResponse, done: String) -> Outcome {
+    if response.awaits_consent != 0 {
+        return Outcome::Asking(changes::question(visit, form, &response));
+    }
+    let changed = response.outcome.take().unwrap_or_default();
     let lagging =
         changed.lagging.iter().map(|node| format!("{node} has not confirmed the change, and may serve clients without it"));
     let sentence = match changed.differences_count {
         _ if changed.repeated => REPEATED.to_owned(),
         0 => "Nothing differs, so nothing was changed.".to_owned(),
-        _ => format!("{verb} the {} {}.", kind.name(), quoted(name)),
+        _ => done,
     };
-    Ok(success(&sentence, &lagging.chain(changed.warnings).collect::<Vec<_>>()))
+    let message = success(&sentence, &lagging.chain(changed.warnings).collect::<Vec<_>>());
+    Outcome::Done(html!("{}{}", message, changes::steps(&response)))
 }

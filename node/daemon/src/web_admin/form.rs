@@ -23,6 +23,10 @@ impl Fields {
         self.values.get(name).map(String::as_str)
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.values.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
     /// Empty if the field is missing.
     pub(super) fn get(&self, name: &str) -> &str {
         self.find(name).unwrap_or_default()

@@ -17,7 +17,7 @@ use tonic::{Code, Status};
 
 use super::form::Fields;
 use super::html::{Html, Visit, document, failure, html, logon_page};
-use super::{Site, actions, clients, overview, records};
+use super::{Site, actions, changes, clients, overview, records};
 use crate::http::SENT_WITHIN;
 
 /// The pages run no script, load nothing from elsewhere, and show in no other site's frame.
@@ -153,6 +153,7 @@ async fn act<'a>(mut visit: Visit<'a>, form: &'a Fields) -> Response {
     let no_query = Fields::default();
     let (code, message) = match done.unwrap_or_else(|_| Err(Status::deadline_exceeded("the cluster is still working on it"))) {
         Ok(actions::Outcome::Done(message)) => (StatusCode::OK, message),
+        Ok(actions::Outcome::Asking(question)) => return shown(StatusCode::OK, &visit.frame(Html::default(), question)),
         Ok(actions::Outcome::Leaving(message)) => {
             return ([(REFRESH, "5; url=/")], shown(StatusCode::OK, &visit.frame(message, Html::default()))).into_response();
         }
@@ -177,6 +178,7 @@ async fn content(visit: &Visit<'_>) -> Result<Html, Status> {
         "/groups" => Box::pin(records::page(visit, Kind::Group)).await,
         "/sessions" => Box::pin(clients::sessions(visit)).await,
         "/files" => Box::pin(clients::open_files(visit)).await,
+        "/changes" => Box::pin(changes::page(visit)).await,
         _ => Err(Status::not_found("There is no such page.")),
     }
 }

@@ -12,13 +12,14 @@ use crate::web::page;
 
 /// The rows of one table. A filter or a link leads to the others.
 pub(super) const ROWS_MAX: usize = 200;
-const TABS: [(&str, &str); 6] = [
+const TABS: [(&str, &str); 7] = [
     ("/", "Overview"),
     ("/shares", "Shares"),
     ("/users", "Users"),
     ("/groups", "Groups"),
     ("/sessions", "Sessions"),
     ("/files", "Open files"),
+    ("/changes", "Changes"),
 ];
 
 #[derive(Debug, Clone, Default)]

@@ -6,6 +6,7 @@ use tenure_catalog::key::Flag;
 use tenure_catalog::{Kind, Record, Type, quoted};
 use tonic::{Request, Status};
 
+use super::changes::ASKS_FIRST;
 use super::form::{Fields, url};
 use super::html::{Html, ROWS_MAX, Visit, cells, hidden, html, link, more, table};
 use super::storage;
@@ -32,6 +33,8 @@ const USUAL: [(Kind, &str, &str); 17] = [
 ];
 /// No form has these keys. Another id or SID would cut a record off from its files.
 const FIXED: [&str; 3] = ["id", "sid", "password_hash"];
+/// The fields for a new password and for its repetition.
+pub(super) const PASSWORD_FIELDS: [&str; 2] = ["key.password", "repeated"];
 
 /// The fields of a key: one for the typed value, and one for the value that the form has shown.
 pub(super) fn field_names(key: &str) -> [String; 2] {
@@ -56,15 +59,16 @@ pub(super) async fn named(visit: &Visit<'_>, kind: Kind, name: &str) -> Result<R
 pub(super) async fn page(visit: &Visit<'_>, kind: Kind) -> Result<Html, Status> {
     let Some(name) = visit.query.find("name") else { return list(visit, kind).await };
     let record = named(visit, kind, name).await?;
-    let (further, consequence) = if kind == Kind::Share {
-        (Box::pin(storage::sections(visit, &record.name)).await, "Its clients are disconnected. Its files stay.")
+    let further = if kind == Kind::Share {
+        Box::pin(storage::sections(visit, &record.name)).await
     } else if kind == Kind::User {
-        (sessions_of(visit, &record.name), "The user's sessions end. The user's files stay.")
+        sessions_of(visit, &record.name)
     } else {
-        (Html::default(), "Its members lose the rights that it gives them.")
+        Html::default()
     };
-    let fields = [("kind", kind.name()), ("name", &record.name)];
-    let remove = visit.guarded_button(&format!("Remove this {}", kind.name()), consequence, "remove", &fields);
+    // The plan of each removal has a risk, so the next page asks.
+    let fields = [("kind", kind.name()), ("name", &record.name), (ASKS_FIRST, "1")];
+    let remove = visit.button(&format!("Remove this {}", kind.name()), "remove", &fields);
     Ok(html!("<h1>{}</h1>{}{}<h2>Remove</h2>{}", &record.name, form(visit, &record, "set"), further, remove))
 }
 
@@ -141,12 +145,20 @@ fn form(visit: &Visit<'_>, record: &Record, action: &str) -> Html {
         r#"<form method="post" action="{}" class="record" autocomplete="off" autocapitalize="none">{}{}<div class="fields">{}{}</div>{}<button class="main">{}</button></form>"#,
         if is_new { visit.path.to_owned() } else { url(visit.path, &[("name", &record.name)]) },
         visit.form_fields(action),
-        hidden("kind", record.kind.name()),
+        Html::from_iter([hidden("kind", record.kind.name()), hidden(ASKS_FIRST, "1")]),
         name,
         usual.into_iter().map(|(.., field)| field).collect::<Html>(),
         others.unwrap_or_default(),
         if is_new { "Add" } else { "Save" }
     )
+}
+
+pub(super) fn password_inputs(label: &str, is_required: bool) -> Html {
+    let required = if is_required { "required" } else { "" };
+    let input = |(label, name): (&str, &str)| {
+        html!(r#"<label>{} <input type="password" name="{}" autocomplete="new-password" {}></label>"#, label, name, required)
+    };
+    [label, "The password again"].into_iter().zip(PASSWORD_FIELDS).map(input).collect()
 }
 
 /// The input for one key.
@@ -164,7 +176,7 @@ impl Field {
         // An untouched field gets the present value, or a second try would undo another's change.
         let value = refused.and_then(|form| form.find(&name).filter(|typed| *typed != form.get(&former))).unwrap_or(&present);
         let label = html!("<span>{} <code>{}</code></span>", self.label, self.key);
-        let required = if self.key == "path" || self.is_new && self.of_type == Type::Password { "required" } else { "" };
+        let required = if self.key == "path" { "required" } else { "" };
         let input = if let Type::Flag(_) = self.of_type {
             let (unchecked, checked) = (hidden(&name, "false"), if value == "true" { "checked" } else { "" });
             html!(
@@ -179,15 +191,7 @@ impl Field {
             let options: Html = words.iter().map(option).collect();
             html!(r#"<label>{}<select name="{}"><option value="">default</option>{}</select></label>"#, label, &name, options)
         } else if self.of_type == Type::Password {
-            let input = |(label, name): (&str, &str)| {
-                html!(
-                    r#"<label>{} <input type="password" name="{}" autocomplete="new-password" {}></label>"#,
-                    label,
-                    name,
-                    required
-                )
-            };
-            [(self.label, name.as_str()), ("The password again", "repeated")].into_iter().map(input).collect()
+            password_inputs(self.label, self.is_new)
         } else {
             html!(r#"<label>{}<input name="{}" value="{}" {}></label>"#, label, &name, value, required)
         };

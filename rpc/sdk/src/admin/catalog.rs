@@ -20,6 +20,7 @@ use crate::proto::v1::member_service_client::MemberServiceClient;
 use crate::proto::v1::membership_service_client::MembershipServiceClient;
 use crate::proto::v1::netlogon_service_client::NetlogonServiceClient;
 use crate::proto::v1::node_task_service_client::NodeTaskServiceClient;
+use crate::proto::v1::plan_service_client::PlanServiceClient;
 use crate::proto::v1::rate_service_client::RateServiceClient;
 use crate::proto::v1::repeat_service_client::RepeatServiceClient;
 use crate::proto::v1::storage_service_client::StorageServiceClient;
@@ -49,6 +50,13 @@ impl Admin {
         change_catalog(ChangeCatalogRequest) -> ChangeCatalogResponse;
         /// Makes a token for `tenure join`.
         create_token(CreateTokenRequest) -> CreateTokenResponse;
+    }
+
+    calls! { PlanServiceClient:
+        /// Changes the catalog or undoes a change, and returns the plan.
+        change_with_plan(ChangeWithPlanRequest) -> ChangeWithPlanResponse;
+        /// The last changes of the catalog.
+        list_catalog_changes(ListCatalogChangesRequest) -> ListCatalogChangesResponse;
     }
 
     calls! { FileServerServiceClient:

@@ -83,6 +83,8 @@ const TABLE: &str = "
     tenure.v1.MembershipService/SetMemberAddress           admin
     tenure.v1.NetlogonService/AskLeader                    node
     tenure.v1.TrustService/TranslateAccounts               node
+    tenure.v1.PlanService/ChangeWithPlan                   admin
+    tenure.v1.PlanService/ListCatalogChanges               admin viewer
     tenure.v1.RateService/ReportRates                      node
     tenure.v1.ShareService/CompareUsers                    node
     tenure.v1.ShareService/DescribeShares                  admin viewer

@@ -1,0 +1,73 @@
+//! Closes the opens and locks of users whom a change of the catalog has left without the rights.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use files::{Share, Standing};
+use identity::Token;
+
+use crate::client::Client;
+use crate::credential::Credential;
+use crate::life::Life;
+use crate::state::Part;
+
+/// The user of an open.
+#[derive(Debug, Clone)]
+pub(crate) struct OpenUser {
+    pub(crate) credential: Arc<Credential>,
+    /// The user's standing when the open was granted.
+    pub(crate) standing: Standing,
+}
+
+/// A user on a share, under the present catalog.
+struct PresentUser {
+    credential: Arc<Credential>,
+    share: Arc<Share>,
+    token: Arc<Token>,
+}
+
+impl PresentUser {
+    fn is_of(&self, part: &Part, user: &OpenUser) -> bool {
+        self.share.config().share.get() == part.share && self.credential == user.credential
+    }
+}
+
+impl Life {
+    pub(crate) async fn close_opens_without_rights(&self, client: &Client) {
+        let parts: Vec<Part> = client.states.lock().opens.values().flat_map(|state| &state.parts).cloned().collect();
+        let mut users: Vec<PresentUser> = Vec::new();
+        let mut lost = BTreeSet::new();
+        for part in parts {
+            let Some(user) = &part.user else { continue };
+            if !users.iter().any(|known| known.is_of(&part, user)) {
+                users.extend(self.present_user(client, part.share, &user.credential).await);
+            }
+            if let Some(present) = users.iter().find(|known| known.is_of(&part, user))
+                && has_lost_rights(&part, user, present).await
+            {
+                tracing::info!(user = user.credential.name(), address = %client.address(), open = %part.id, "an NFS open is closed, because its user has lost the rights to it");
+                lost.insert(part.id);
+            }
+        }
+        self.revoke(client, |part| lost.contains(&part.id)).await;
+    }
+
+    /// None while the share is not served, or the host cannot look the user up. The client's
+    /// requests wait then too.
+    async fn present_user(&self, client: &Client, share: u64, credential: &Arc<Credential>) -> Option<PresentUser> {
+        let share = self.view_for(&self.service.shares.with_id(share)?.served_now()?, credential)?;
+        let token = credential.token_on(&share, client.address()).await.ok()?;
+        Some(PresentUser { credential: Arc::clone(credential), share, token })
+    }
+}
+
+async fn has_lost_rights(part: &Part, user: &OpenUser, present: &PresentUser) -> bool {
+    let config = present.share.config();
+    if !config.lists_admit(&present.token) {
+        return true;
+    }
+    match &part.open {
+        Some(open) if config.standing(&present.token) != user.standing => open.has_lost_rights(Arc::clone(&present.token)).await,
+        Some(_) | None => false,
+    }
+}

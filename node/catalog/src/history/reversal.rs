@@ -1,0 +1,129 @@
+//! The stored form of the values that undo a change.
+//!
+//! A reversal is a `CatalogRecords` in Base64, with one item for each record of the change.
+//!
+//! | the change has | the item's settings |
+//! | --- | --- |
+//! | added the record | `added`, and its `id` or `sid` as `new.KEY` |
+//! | removed it | `removed`, and the whole record as `old.KEY` |
+//! | altered it | each altered key as `old.KEY` and `new.KEY`, and `old.resolved` |
+
+use std::collections::BTreeSet;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use prost::Message as _;
+use rpc::proto::v1 as pb;
+
+use crate::{Draft, Kind, Record};
+
+const ADDED: &str = "added";
+const REMOVED: &str = "removed";
+const OLD: &str = "old.";
+const NEW: &str = "new.";
+/// The keys that tell a record from a later one of the same name.
+const IDENTITY: [&str; 2] = ["id", "sid"];
+/// The key with the SIDs of the names that are not in the catalog.
+const RESOLVED: &str = "resolved";
+
+/// Also returns true if the reversal has a secret.
+pub(super) fn encode(draft: &Draft) -> (String, bool) {
+    let mut records = Vec::new();
+    let mut has_secret = false;
+    for (before, after) in draft.changed() {
+        let Some(kind) = after.or(before.as_ref()).map(|record| record.kind).filter(|kind| Kind::OF_OPERATORS.contains(kind))
+        else {
+            continue;
+        };
+        let item = match (before, after) {
+            // The catalog has no record of a server whose keys all have their defaults.
+            (before, _) if kind == Kind::Server => altered(&before.unwrap_or_else(|| Record::new(kind, "")), &draft.single(kind)),
+            (Some(before), Some(after)) => altered(&before, after),
+            (Some(before), None) => removed(before),
+            (None, Some(after)) => added(after),
+            (None, None) => continue,
+        };
+        has_secret |= kind.keys().iter().any(|(key, of_type)| of_type.is_secret() && has_values(&item, key));
+        records.push(item.into_message());
+    }
+    (BASE64_STANDARD.encode(pb::CatalogRecords { records }.encode_to_vec()), has_secret)
+}
+
+fn has_values(item: &Record, key: &str) -> bool {
+    [OLD, NEW].iter().any(|side| item.text(&format!("{side}{key}")).is_some())
+}
+
+fn added(after: &Record) -> Record {
+    let mut item = Record::new(after.kind, &after.name).with(ADDED, true);
+    for key in IDENTITY {
+        item.set_list(&format!("{NEW}{key}"), after.list(key).to_vec());
+    }
+    item
+}
+
+fn removed(before: Record) -> Record {
+    let mut item = Record::new(before.kind, &before.name).with(REMOVED, true);
+    for pb::CatalogSetting { key, values } in before.into_message().settings {
+        item.set_list(&format!("{OLD}{key}"), values);
+    }
+    item
+}
+
+fn altered(before: &Record, after: &Record) -> Record {
+    let mut item = Record::new(before.kind, &before.name);
+    for (key, _) in before.kind.keys().iter().filter(|(key, _)| before.list(key) != after.list(key)) {
+        item.set_list(&format!("{OLD}{key}"), before.list(key).to_vec());
+        item.set_list(&format!("{NEW}{key}"), after.list(key).to_vec());
+    }
+    item.set_list(&format!("{OLD}{RESOLVED}"), before.list(RESOLVED).to_vec());
+    item
+}
+
+/// The error says which later change is in the way.
+pub(super) fn apply(draft: &mut Draft, text: &str) -> Result<(), String> {
+    let decoded = BASE64_STANDARD.decode(text).ok().and_then(|bytes| pb::CatalogRecords::decode(&*bytes).ok());
+    let mut deleted = Vec::new();
+    for message in decoded.ok_or("its old values cannot be read")?.records {
+        let item = Record::of_message(Kind::named(&message.kind).map_err(|refusal| refusal.to_string())?, message);
+        let present = if item.kind == Kind::Server { Some(draft.single(item.kind)) } else { draft.get(item.kind, &item.name) };
+        match present {
+            None if item.text(REMOVED).is_some() => draft.put(restored(item)),
+            None => return Err(format!("{item} has been removed since")),
+            Some(_) if item.text(REMOVED).is_some() => return Err(format!("the catalog has a {item} again")),
+            Some(present) if item.text(ADDED).is_some() => {
+                if IDENTITY.iter().any(|key| present.list(key) != item.list(&format!("{NEW}{key}"))) {
+                    return Err(format!("{item} has another id or SID by now"));
+                }
+                draft.delete(item.kind, &item.name);
+                deleted.push(present);
+            }
+            Some(present) => draft.put(with_old_values(present, &item)?),
+        }
+    }
+    draft.forget(&deleted, &BTreeSet::new());
+    Ok(())
+}
+
+fn restored(item: Record) -> Record {
+    let mut record = Record::new(item.kind, &item.name);
+    for pb::CatalogSetting { key, values } in item.into_message().settings {
+        if let Some(key) = key.strip_prefix(OLD) {
+            record.set_list(key, values);
+        }
+    }
+    record
+}
+
+fn with_old_values(mut record: Record, item: &Record) -> Result<Record, String> {
+    for (key, _) in item.kind.keys().iter().filter(|(key, _)| has_values(item, key)) {
+        let [old, new] = [OLD, NEW].map(|side| item.list(&format!("{side}{key}")));
+        if record.list(key) != new && record.list(key) != old {
+            return Err(format!("{key} of {item} has been changed again since. Undo the later change first, or set the key"));
+        }
+        record.set_list(key, old.to_vec());
+    }
+    // A name that returns to a list must mean the same account as before.
+    let resolved = [record.list(RESOLVED), item.list(&format!("{OLD}{RESOLVED}"))].concat();
+    record.set_list(RESOLVED, resolved.into_iter().collect::<BTreeSet<_>>().into_iter().collect());
+    record.name.clone_from(&item.name);
+    Ok(record)
+}

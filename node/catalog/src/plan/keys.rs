@@ -1,0 +1,256 @@
+//! The steps for a share's keys, except for its lists of users.
+
+use std::collections::BTreeSet;
+
+use ipnet::IpNet;
+use smb::ExportOptions;
+
+use super::{Effect, Plan};
+use crate::key::{self, Flag, Key};
+use crate::retention::{Kept, grace_of};
+use crate::shares::LISTS;
+use crate::{Draft, Kind, Period, Record, exports, quoted, values};
+
+/// Each flag with its value that exposes something. Then follow the consequences of that value and
+/// of the other one.
+const FLAGS: [(&Flag, bool, &str, &str); 6] = [
+    (key::ANONYMOUS, true, "guests and clients without a user get in", "guests no longer get in"),
+    (key::ENCRYPT, false, "clients get in without encryption", "clients that cannot encrypt no longer get in"),
+    (key::NFS_ROOT_SQUASH, false, "root of each NFS client may do everything", "root of NFS clients acts as nobody"),
+    (key::HIDE_UNREADABLE, false, "users see the names of files that they may not read", "users no longer see unreadable files"),
+    (key::FOLLOW_SYMLINKS, true, "clients reach the targets of symbolic links", "the nodes no longer follow symbolic links"),
+    (key::AUDIT, false, "the audit log no longer shows what clients do", ""),
+];
+/// The keys whose every change may give users other files than before.
+const OF_IDENTITY: [(&Key, &str); 6] = [
+    (key::PATH, "its users get another folder"),
+    (key::FORCE_USER, "its users act under another uid"),
+    (key::FORCE_GROUP, "its users act in another group"),
+    (key::GUEST_ONLY.key(), "its users act under another uid"),
+    (key::LISTS_ONLY.key(), "other stored ACLs count"),
+    (key::ACL_ATTRIBUTE, "the ACLs in the former attribute no longer count"),
+];
+/// The keys for the modes of new files, with their defaults.
+const MODES: [(&Key, u32); 4] =
+    [(key::CREATE_MASK, 0o744), (key::DIRECTORY_MASK, 0o755), (key::FORCE_CREATE_MODE, 0), (key::FORCE_DIRECTORY_MODE, 0)];
+
+pub(super) fn add_share(plan: &mut Plan, before: Option<&Record>, after: Option<&Record>, draft: &Draft) {
+    match (before, after) {
+        (Some(before), Some(after)) => {
+            let mut change = ShareChange { plan, before, after };
+            change.add_permissions();
+            change.add_flags();
+            change.add_hosts();
+            change.add_exports();
+            change.add_patterns();
+            change.add_retentions();
+        }
+        (None, Some(share)) => add_new_share(plan, share, draft),
+        (Some(share), None) => {
+            plan.risk(Effect::Deletion, format!("{share} is removed, and its clients are disconnected. Its files stay"))
+        }
+        (None, None) => {}
+    }
+    let ignores_modes = |share: &&Record| share.text(key::NFS).is_some() && !is_unix(share);
+    if let (None, Some(share)) = (before.filter(ignores_modes), after.filter(ignores_modes)) {
+        let text = format!(
+            "{share}: modes such as 0644 and 0755 keep no NFS user from writing or deleting, unless you set permissions=unix"
+        );
+        plan.step(Effect::Caution, text);
+    }
+}
+
+fn is_unix(share: &Record) -> bool {
+    share.text(key::PERMISSIONS) == Some("unix")
+}
+
+fn add_new_share(plan: &mut Plan, share: &Record, draft: &Draft) {
+    let defaults = Record::new(Kind::Share, "");
+    for (flag, exposing, consequence, _) in FLAGS {
+        if share.flag(flag) == exposing && defaults.flag(flag) != exposing {
+            plan.step(Effect::Gain, format!("{share}: {consequence}"));
+        }
+    }
+    for network in share.list(key::NFS) {
+        plan.step(Effect::Gain, format!("{share}: the machines of {network} can mount it with NFS"));
+    }
+    let Some(outer_id) = share.text("inside") else { return };
+    let limits = || {
+        LISTS.into_iter().filter(|key| *key != key::ADMINS).chain([key::HOSTS, key::VETO, key::READ_ONLY.key(), key::ENCRYPT.key()])
+    };
+    let is_wider = |outer: &Record| {
+        let has_more = share.list(key::ADMINS).iter().any(|name| !outer.list(key::ADMINS).contains(name));
+        let opens =
+            [key::ANONYMOUS.key(), key::NFS].iter().any(|key| share.text(key).is_some() && share.list(key) != outer.list(key));
+        has_more || opens || limits().any(|key| outer.text(key).is_some() && outer.list(key) != share.list(key))
+    };
+    let outer = draft.all_with(Kind::Share, outer_id).into_iter().find(|outer| outer.text(key::ID) == Some(outer_id));
+    if let Some(outer) = outer.filter(is_wider) {
+        plan.risk(Effect::Gain, format!("{share} shows files of {outer}, but that share's keys for access do not bind it"));
+    }
+}
+
+struct ShareChange<'a> {
+    plan: &'a mut Plan,
+    before: &'a Record,
+    after: &'a Record,
+}
+
+impl ShareChange<'_> {
+    fn risk(&mut self, effect: Effect, consequence: &str) {
+        self.plan.risk(effect, format!("{}: {consequence}", self.after));
+    }
+
+    fn step(&mut self, effect: Effect, consequence: &str) {
+        self.plan.step(effect, format!("{}: {consequence}", self.after));
+    }
+
+    fn differs(&self, key: &str) -> bool {
+        self.before.list(key) != self.after.list(key)
+    }
+
+    fn add_permissions(&mut self) {
+        match (is_unix(self.before), is_unix(self.after)) {
+            (true, false) => {
+                self.risk(Effect::Gain, "owners and modes no longer protect its files, so private ones are open to all its users")
+            }
+            (false, true) => {
+                self.risk(Effect::Gain, "the host's owners and modes decide, so files that only an ACL has protected may be open")
+            }
+            (true, true) | (false, false) => {}
+        }
+        for (key, consequence) in OF_IDENTITY {
+            if self.differs(key) {
+                self.risk(Effect::Gain, &format!("{key} changes, so {consequence}"));
+            }
+        }
+        if self.differs(key::HOMES) && self.after.text(key::HOMES) == Some("all") {
+            self.risk(Effect::Gain, "each user can connect to the folder of any other");
+        }
+        for (key, default) in MODES {
+            let [old, new] = [self.before, self.after].map(|share| share.text(key).and_then(values::mode).unwrap_or(default));
+            if is_unix(self.after) && new & !old & 0o077 != 0 {
+                self.risk(Effect::Gain, &format!("with {key} {new:04o}, other users get more rights to new files"));
+            }
+        }
+    }
+
+    fn add_flags(&mut self) {
+        for (flag, exposing, gain, loss) in FLAGS {
+            let value = self.after.flag(flag);
+            if value == self.before.flag(flag) {
+                continue;
+            }
+            if value == exposing {
+                self.risk(Effect::Gain, gain);
+            } else if !loss.is_empty() {
+                self.step(Effect::Loss, loss);
+            }
+        }
+    }
+
+    fn add_hosts(&mut self) {
+        let [old, new] = [self.before, self.after]
+            .map(|share| -> Vec<IpNet> { share.list(key::HOSTS).iter().filter_map(|network| network.parse().ok()).collect() });
+        let admits = |list: &[IpNet], network: &IpNet| list.is_empty() || list.iter().any(|own| own.contains(network));
+        if old.is_empty() && !new.is_empty() {
+            self.step(Effect::Loss, "machines outside hosts no longer get in");
+        } else if new.is_empty() && !old.is_empty() {
+            self.risk(Effect::Gain, "the machines of all networks get in");
+        }
+        for network in new.iter().filter(|network| !admits(&old, network)) {
+            self.risk(Effect::Gain, &format!("the machines of {network} get in"));
+        }
+        for network in old.iter().filter(|network| !admits(&new, network)) {
+            self.step(Effect::Loss, &format!("machines of {network} no longer get in"));
+        }
+    }
+
+    fn add_exports(&mut self) {
+        let [old, new] = [self.before, self.after].map(|share| -> Vec<(IpNet, ExportOptions)> {
+            share.list(key::NFS).iter().filter_map(|item| exports::parse(item)).collect()
+        });
+        // The smallest network that has a client counts.
+        let options_for = |list: &[(IpNet, ExportOptions)], network: &IpNet| {
+            list.iter()
+                .filter(|(own, _)| own.contains(network))
+                .max_by_key(|(own, _)| own.prefix_len())
+                .map(|(_, options)| *options)
+        };
+        for network in old.iter().chain(&new).map(|(network, _)| network).collect::<BTreeSet<_>>() {
+            match (options_for(&old, network), options_for(&new, network)) {
+                (None, Some(options)) => {
+                    self.risk(Effect::Gain, &format!("the machines of {network}{options} can mount it with NFS"))
+                }
+                (Some(_), None) => self.step(Effect::Loss, &format!("machines of {network} can no longer mount it with NFS")),
+                (Some(old), Some(new)) if new.may_allow_more_than(old) => {
+                    self.risk(Effect::Gain, &format!("NFS clients get more rights: {network}{old} becomes {network}{new}"));
+                }
+                (Some(old), Some(new)) if new != old => {
+                    self.step(Effect::Loss, &format!("NFS clients lose rights: {network}{old} becomes {network}{new}"));
+                }
+                (Some(_) | None, _) => {}
+            }
+        }
+        // The names of the levels of Kerberos sort from the weakest to the strongest.
+        let [old_level, new_level] =
+            [self.before, self.after].map(|share| share.text(key::NFS_SECURITY).filter(|level| *level != "sys"));
+        let name = new_level.unwrap_or("sys");
+        if new_level < old_level {
+            self.risk(Effect::Gain, &format!("NFS clients get in with only sec={name}"));
+        } else if new_level > old_level {
+            self.step(Effect::Loss, &format!("NFS clients need sec={name}"));
+        }
+    }
+
+    /// The items of a list that only the first record has, for a sentence. None if there are none.
+    fn only_in(one: &Record, other: &Record, key: &Key) -> Option<String> {
+        let items: Vec<&str> = one.list(key).iter().filter(|item| !other.list(key).contains(item)).map(String::as_str).collect();
+        (!items.is_empty()).then(|| quoted(&items.join(", ")))
+    }
+
+    fn add_patterns(&mut self) {
+        if let Some(shown) = Self::only_in(self.before, self.after, key::VETO) {
+            self.risk(Effect::Gain, &format!("clients reach the files named {shown}"));
+        }
+        let hidden = Self::only_in(self.after, self.before, key::VETO);
+        if let Some(hidden) = &hidden {
+            self.step(Effect::Loss, &format!("clients no longer reach the files named {hidden}"));
+        }
+        if self.after.flag(key::DELETE_VETOED) && (hidden.is_some() || self.differs(key::DELETE_VETOED)) {
+            self.risk(Effect::Deletion, "a client that deletes a folder also deletes the vetoed files in it");
+        }
+        if let (Some(patterns), Some(_)) =
+            (Self::only_in(self.after, self.before, key::RECYCLE_EXCEPT), self.before.text(key::RECYCLE))
+        {
+            self.risk(Effect::Deletion, &format!("deleted files named {patterns} no longer go to a recycle bin"));
+        }
+    }
+
+    fn add_retentions(&mut self) {
+        let [before, after] = [self.before, self.after];
+        let grace = Period(grace_of(after));
+        let text = |key: &Key| after.text(key).unwrap_or_default();
+        if Kept::Bins.deletes_sooner(before, after) {
+            let age = text(key::RECYCLE);
+            self.risk(
+                Effect::Deletion,
+                &format!("after a grace of {grace}, its recycle bins lose all files that are older than {age}"),
+            );
+        }
+        if Kept::Snapshots.deletes_sooner(before, after) {
+            let [keep, every] = [key::SNAPSHOT_KEEP, key::SNAPSHOT_EVERY].map(text);
+            self.risk(
+                Effect::Deletion,
+                &format!("after a grace of {grace}, only the newest {keep} scheduled snapshots stay, one for each {every}"),
+            );
+        }
+        for (kept, consequence) in
+            [(Kept::Bins, "deleted files no longer go to a recycle bin"), (Kept::Snapshots, "it gets no more snapshots")]
+        {
+            if kept.retention(before).is_some() && kept.retention(after).is_none() {
+                self.risk(Effect::Deletion, consequence);
+            }
+        }
+    }
+}

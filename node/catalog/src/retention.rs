@@ -1,0 +1,133 @@
+//! Delays the deletions of a shorter retention, so that an operator can take a slip back
+//! (docs/changes.md).
+//!
+//! The share's record keeps the former retention under a key that operators do not see.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use super::{Draft, Kind, Period, Record, Schedule, key, values};
+
+const GRACE: Duration = Duration::from_secs(24 * 3600);
+/// The keys of the former retentions.
+pub(super) const FORMER_RETENTIONS: [&str; 2] = [Kept::Bins.former_key(), Kept::Snapshots.former_key()];
+
+/// The things that a share keeps for a time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kept {
+    Bins,
+    Snapshots,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Retention {
+    /// The age of the oldest thing that stays. The highest number means no limit.
+    seconds: u64,
+    /// The number of snapshots that stay. Bins have no such limit, and 0 here.
+    count: u64,
+}
+
+/// A retention from before a change.
+struct Former {
+    retention: Retention,
+    /// The end of the grace in seconds since 1970. None while the share deletes nothing of this
+    /// kind, because the grace begins only with the next retention.
+    until: Option<u64>,
+}
+
+impl Retention {
+    fn is_shorter_than(self, other: Retention) -> bool {
+        self.seconds < other.seconds || self.count < other.count
+    }
+
+    fn max(self, other: Retention) -> Retention {
+        Retention { seconds: self.seconds.max(other.seconds), count: self.count.max(other.count) }
+    }
+}
+
+pub(super) fn grace_of(share: &Record) -> Duration {
+    share.parsed(key::RETENTION_GRACE).map_or(GRACE, |Period(time)| time)
+}
+
+impl Kept {
+    const fn former_key(self) -> &'static str {
+        match self {
+            Kept::Bins => "former_recycle",
+            Kept::Snapshots => "former_schedule",
+        }
+    }
+
+    /// The retention that the share's keys give. None if the share has no bins or no schedule.
+    pub(super) fn retention(self, share: &Record) -> Option<Retention> {
+        match self {
+            Kept::Bins => {
+                let age = values::age_of(share.text(key::RECYCLE)?);
+                Some(Retention { seconds: age.map_or(u64::MAX, |age| age.as_secs()), count: 0 })
+            }
+            Kept::Snapshots => {
+                let Schedule { every, keep } = Schedule::of(share)?;
+                Some(Retention { seconds: every.as_secs() * keep as u64, count: keep as u64 })
+            }
+        }
+    }
+
+    fn former(self, share: &Record) -> Option<Former> {
+        let mut numbers = share.list(self.former_key()).iter().filter_map(|number| number.parse::<u64>().ok());
+        let retention = Retention { seconds: numbers.next()?, count: numbers.next()? };
+        Some(Former { retention, until: numbers.next().map(|changed| changed.saturating_add(grace_of(share).as_secs())) })
+    }
+
+    /// The former retention, unless its grace is over.
+    fn still_held(self, share: &Record, now: u64) -> Option<Retention> {
+        self.former(share).filter(|former| former.until.is_none_or(|until| now < until)).map(|former| former.retention)
+    }
+
+    /// True if a change has begun a grace, or has cut a running one short.
+    pub(super) fn deletes_sooner(self, before: &Record, after: &Record) -> bool {
+        let has_grace = self.former(after).is_some_and(|former| former.until.is_some());
+        has_grace && (self.retention(before) != self.retention(after) || grace_of(after) < grace_of(before))
+    }
+
+    /// Stores the longest retention under which the share's bins or snapshots have been kept.
+    fn note_former(self, before: &Record, after: &mut Record, now: u64) {
+        let new = self.retention(after);
+        if new == self.retention(before) {
+            return;
+        }
+        let held = self.retention(before).into_iter().chain(self.still_held(before, now)).reduce(Retention::max);
+        let numbers = match (held, new) {
+            (Some(held), None) => vec![held.seconds, held.count],
+            (Some(held), Some(new)) if new.is_shorter_than(held) => vec![held.seconds, held.count, now],
+            (Some(_) | None, _) => Vec::new(),
+        };
+        after.set_list(self.former_key(), numbers.iter().map(u64::to_string).collect());
+    }
+}
+
+impl Draft {
+    /// Begins the grace of each share whose retention gets shorter. `now` is in seconds since 1970.
+    pub fn delay_deletions(&mut self, now: u64) {
+        for mut share in self.written(Kind::Share).cloned().collect::<Vec<_>>() {
+            let Some(before) = Record::find(&self.base, Kind::Share, &share.name) else { continue };
+            for kept in [Kept::Bins, Kept::Snapshots] {
+                kept.note_former(&before, &mut share, now);
+            }
+            self.put(share);
+        }
+    }
+}
+
+/// The former age of a share's bins, and the time until which it counts.
+pub(super) fn former_age(share: &Record) -> Option<(Option<Duration>, SystemTime)> {
+    let Former { retention, until } = Kept::Bins.former(share)?;
+    let age = (retention.seconds < u64::MAX).then(|| Duration::from_secs(retention.seconds));
+    Some((age, UNIX_EPOCH.checked_add(Duration::from_secs(until?))?))
+}
+
+/// The number of a share's scheduled snapshots that stay at this time. None without a schedule.
+pub fn snapshots_to_keep(share: &Record, now: u64) -> Option<usize> {
+    let Schedule { every, keep } = Schedule::of(share)?;
+    let former = Kept::Snapshots.still_held(share, now).unwrap_or_default();
+    // With a shorter interval, it takes more snapshots to reach as far back as before.
+    let held = former.count.max(former.seconds.div_ceil(every.as_secs().max(1)));
+    Some(keep.max(usize::try_from(held).unwrap_or(usize::MAX)))
+}

@@ -1,0 +1,248 @@
+//! The plans of changes, their undoing, and the grace of a shorter retention.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+
+use super::Table;
+use crate::plan::is_warning;
+use crate::{Kind, Record, history, share_spec, snapshots_to_keep};
+
+const DAY: u64 = 24 * 3600;
+const OFFICE: &[&str] = &[
+    "user add alice uid=1001 gid=1001 password=secret",
+    "user add bob uid=1002 gid=1002",
+    "user add carol",
+    "group add staff members=alice,bob gid=2001",
+    "share add data path=/srv/data permissions=unix",
+];
+
+impl Table {
+    /// Runs a command. Returns its steps, and marks each risk with `!`.
+    fn plan(&mut self, command: &str) -> Vec<String> {
+        self.run(command).unwrap();
+        self.steps()
+    }
+
+    fn steps(&self) -> Vec<String> {
+        let steps = self.last_plan.steps().into_iter();
+        steps.map(|step| format!("{}{}: {}", if step.is_risk { "!" } else { "" }, step.effect, step.text)).collect()
+    }
+
+    fn last_number(&self) -> u64 {
+        history::list(self.state.catalog())[0].number
+    }
+
+    fn undo(&mut self, number: u64) -> Result<u64, String> {
+        self.change(|draft| draft.undo(number))
+    }
+
+    fn data(&self) -> Record {
+        Record::find(self.state.catalog(), Kind::Share, "data").unwrap()
+    }
+}
+
+#[test]
+fn a_plan_names_who_gains_and_who_loses() {
+    let mut table = Table::after(OFFICE);
+    assert_eq!(table.plan("share set data allow=staff"), ["loss: share 'data': every other user can no longer get in"]);
+    assert_eq!(table.plan("share set data read+=carol"), ["gain: share 'data': user 'carol' can read"]);
+    assert_eq!(table.plan("share set data deny=bob"), ["loss: share 'data': user 'bob' can no longer get in"]);
+    assert_eq!(
+        table.plan("share set data deny=carol"),
+        ["!gain: share 'data': user 'bob' can read and write", "loss: share 'data': user 'carol' can no longer get in"]
+    );
+    assert_eq!(
+        table.plan("group set staff members-=alice"),
+        ["loss: user 'alice' loses the rights of the group 'staff'", "loss: share 'data': user 'alice' can no longer get in"]
+    );
+    assert_eq!(table.plan("share set data allow="), ["!gain: share 'data': every other user can read and write"]);
+    assert_eq!(table.plan("share set data comment=x"), [""; 0]);
+}
+
+#[test]
+fn each_exposure_and_each_deletion_is_a_risk() {
+    for (first, command, words) in [
+        ("share set data comment=x", "share set data permissions=windows", "private ones are open"),
+        ("share set data comment=x", "share set data anonymous=true", "guests"),
+        ("share set data comment=x", "share set data admins=bob", "user 'bob' acts as root"),
+        ("share set data comment=x", "share set data force_user=bob", "another uid"),
+        ("share set data comment=x", "share set data path=/srv", "another folder"),
+        ("share set data comment=x", "share set data create_mask=0666", "more rights to new files"),
+        ("share set data comment=x", "share set data nfs=10.0.0.0/8", "10.0.0.0/8 can mount"),
+        ("share set data comment=x", "user set bob groups+=administrators", "becomes an administrator"),
+        ("share set data comment=x", "user set bob uid=1001", "rights of the uid 1001"),
+        ("share set data comment=x", "share remove data", "is removed"),
+        ("share set data allow=alice", "share set data allow+=S-1-1-0", "can read and write"),
+        ("share set data read_only=true", "share set data read_only=false", "every user can read and write"),
+        ("share set data write=alice", "share set data write=", "every other user can read and write"),
+        ("share set data read=bob", "share set data read-=bob", "user 'bob' can read and write"),
+        ("share set data deny=staff", "group set staff members-=bob", "user 'bob' can read and write"),
+        ("share set data deny=staff", "group remove staff", "user 'alice' can read and write"),
+        ("share set data deny=staff allow=stranger", "share set data deny=", "deny no longer binds group 'staff'"),
+        ("share set data deny=bob nfs=10.0.0.0/8", "user set bob uid=", "the uid 1002 is no longer restricted"),
+        ("share set data hosts=10.0.0.0/24", "share set data hosts=", "all networks"),
+        ("share set data nfs=10.0.0.0/8(ro)", "share set data nfs+=10.0.0.0/8", "more rights"),
+        ("share set data nfs=10.0.0.0/8,10.1.0.0/16(ro)", "share set data nfs-=10.1.0.0/16", "more rights"),
+        ("share set data nfs_security=krb5i", "share set data nfs_security=krb5", "only sec=krb5"),
+        ("share set data veto=*.key", "share set data veto=*.tmp", "reach the files named '*.key'"),
+        ("share set data allow=alice", "share add part path=/srv/data/part permissions=unix", "shows files of share 'data'"),
+        ("share set data recycle=14d", "share set data recycle=1m", "older than 1m"),
+        ("share set data recycle=14d", "share set data recycle=", "no longer go to a recycle bin"),
+        ("share set data snapshot_every=1h snapshot_keep=48", "share set data snapshot_keep=4", "newest 4"),
+        ("share set data snapshot_every=1h snapshot_keep=48", "share set data snapshot_every=1m", "newest 48"),
+        ("user set bob disabled=true", "user set bob disabled=", "can log on again"),
+        ("server set  encrypt=true", "server set  encrypt=false", "without encryption"),
+        ("share set data allow=alice,bob", "share set data allow-=bbo", "Did you mean 'bob'?"),
+        ("share set data comment=x", "share set data deny=bob deny=carol", "set twice"),
+        ("share set data comment=x", "share set data veto=*.exe\u{a0}*.bat", "'*.exe,*.bat'"),
+    ] {
+        let mut table = Table::after(&[OFFICE, &[first]].concat());
+        let steps = table.plan(command);
+        assert!(steps.iter().any(|step| step.starts_with('!') && step.contains(words)), "{command}: {steps:?}");
+    }
+}
+
+#[test]
+fn everyday_changes_give_no_warning() {
+    let mut table = Table::after(OFFICE);
+    for command in [
+        "share add more path=/srv/more allow=staff recycle=30d",
+        "share set more allow+=carol recycle=60d snapshot_every=1h snapshot_keep=24",
+        "share set more allow-=carol snapshot_keep=48 veto=Thumbs.db,*.tmp",
+        "share add unix path=/srv/unix permissions=unix nfs=10.0.0.0/24",
+        "user add dave groups=staff password=secret",
+        "user set carol uid=1003 groups+=staff password=other",
+        "user set dave disabled=true",
+    ] {
+        let steps = table.plan(command);
+        assert!(!table.last_plan.steps().iter().any(is_warning), "{command}: {steps:?}");
+    }
+}
+
+#[test]
+fn an_export_with_windows_permissions_names_the_key_once() {
+    let mut table = Table::after(OFFICE);
+    let is_notice = |step: &&String| step.starts_with("caution") && step.contains("permissions=unix");
+    assert_eq!(table.plan("share add more path=/srv/more nfs=10.0.0.0/24").iter().filter(is_notice).count(), 1);
+    assert_eq!(table.plan("share set more nfs+=10.0.1.0/24").iter().filter(is_notice).count(), 0);
+}
+
+#[test]
+fn a_file_without_ids_keeps_them() {
+    let mut table = Table::after(OFFICE);
+    table.apply("partial = true\n[[user]]\nname = 'alice'\n[[group]]\nname = 'staff'\nmembers = ['alice', 'bob']").unwrap();
+    assert_eq!([table.list(Kind::User, "alice", "uid"), table.list(Kind::Group, "staff", "gid")], [["1001"], ["2001"]]);
+    table.apply("partial = true\n[[user]]\nname = 'alice'\nuid = ''").unwrap();
+    assert_eq!(table.list(Kind::User, "alice", "uid"), [""; 0]);
+}
+
+#[test]
+fn the_id_of_a_removed_account_stays_restricted_on_an_export() {
+    let mut table = Table::after(&[OFFICE, &["share set data nfs=10.0.0.0/8 deny=bob,carol read=alice deny_write=staff"]].concat());
+    for command in ["user remove bob", "user remove carol", "user remove alice", "group remove staff"] {
+        table.run(command).unwrap();
+    }
+    let lists = ["deny", "read", "deny_write"].map(|key| table.list(Kind::Share, "data", key));
+    assert_eq!(lists, [&["S-1-22-1-1002"][..], &[], &["S-1-22-1-1001", "S-1-22-2-2001"]]);
+}
+
+#[test]
+fn a_capital_m_is_no_unit() {
+    let mut table = Table::after(OFFICE);
+    for setting in ["recycle=1M", "snapshot_every=3M snapshot_keep=4"] {
+        assert!(table.run(&format!("share set data {setting}")).unwrap_err().contains("a month as 30d"));
+    }
+    table.run("share set data recycle=1month").unwrap();
+    assert_eq!(table.list(Kind::Share, "data", "recycle"), ["31d"]);
+}
+
+#[test]
+fn a_shorter_retention_counts_only_after_a_day() {
+    let former_age = |table: &Table| share_spec(&table.data(), table.state.catalog()).unwrap().recycle.unwrap().former;
+    let after = |seconds| UNIX_EPOCH + Duration::from_secs(seconds);
+    let two_weeks = Some(Duration::from_secs(14 * DAY));
+    let mut table = Table::after(&[OFFICE, &["share set data recycle=14d snapshot_every=1h snapshot_keep=48"]].concat());
+    assert_eq!(former_age(&table), None);
+    table.run("share set data recycle=2d snapshot_keep=4").unwrap();
+    // A second slip must not make the first one final.
+    table.now += 10;
+    table.run("share set data recycle=1m").unwrap();
+    table.apply(&table.export(false)).unwrap();
+    assert_eq!(former_age(&table), Some((two_weeks, after(table.now + DAY))));
+    assert_eq!([DAY - 11, DAY].map(|later| snapshots_to_keep(&table.data(), table.now + later)), [Some(48), Some(4)]);
+
+    table.run("share set data recycle=14d snapshot_keep=48 snapshot_every=30m").unwrap();
+    assert_eq!((former_age(&table), snapshots_to_keep(&table.data(), table.now)), (None, Some(96)));
+
+    table.run("share set data recycle=false").unwrap();
+    table.now += 30 * DAY;
+    table.run("share set data recycle=1d retention_grace=1h").unwrap();
+    assert_eq!(former_age(&table), Some((two_weeks, after(table.now + 3600))));
+}
+
+#[test]
+fn undoing_each_change_in_turn_gives_each_earlier_catalog() {
+    const COMMANDS: &[&str] = &[
+        "user remove alice",
+        "user remove bob",
+        "user add alice password=other",
+        "user add dave groups=staff uid=7",
+        "user set bob disabled=true uid=",
+        "group remove staff",
+        "group add staff members=carol",
+        "group set staff members=bob,carol",
+        "share remove data",
+        "share add data path=/srv/other",
+        "share set data allow=staff,stranger deny=bob nfs=10.0.0.0/8",
+        "share set data allow= read=alice recycle=1d",
+        "address add 10.0.0.5/24",
+        "address set 10.0.0.5/16 interface=eth1",
+        "address remove 10.0.0.5",
+        "server set  encrypt=true",
+        "server set  encrypt= min_dialect=3.0",
+    ];
+    for seed in 0..40 {
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut table = Table::after(OFFICE);
+        let mut earlier = Vec::new();
+        for _ in 0..12 {
+            let before = table.export(true);
+            if table.run(COMMANDS.choose(&mut random).unwrap()).is_ok_and(|differences| differences > 0) {
+                earlier.push((table.last_number(), before));
+            }
+        }
+        for (number, before) in earlier.into_iter().rev() {
+            table.undo(number).unwrap();
+            assert_eq!(table.export(true), before, "seed {seed}, change {number}");
+        }
+    }
+}
+
+#[test]
+fn an_undo_spares_later_changes() {
+    let mut table = Table::after(&[OFFICE, &["share set data allow=alice comment=first"]].concat());
+    let number = table.last_number();
+    table.run("share set data read_only=true comment=second").unwrap();
+    assert!(table.undo(number).unwrap_err().contains("comment of share 'data' has been changed again"));
+    table.run("share set data comment=first").unwrap();
+    table.undo(number).unwrap();
+    assert_eq!(table.steps(), ["!gain: share 'data': every other user can read"]);
+    assert_eq!(table.list(Kind::Share, "data", "read_only"), ["true"]);
+    assert!(table.undo(999).unwrap_err().contains("tenure change list"));
+}
+
+#[test]
+fn the_history_is_bounded_and_shows_no_secret() {
+    let mut table = Table::after(OFFICE);
+    for round in 0..210 {
+        table.run(&format!("user set alice password=p{round}")).unwrap();
+    }
+    let catalog = table.state.catalog();
+    let changes = history::list(catalog);
+    assert_eq!((changes.len(), changes[0].number), (200, 215));
+    assert_eq!(changes[0].differences, ["changed user 'alice': password_hash: set"]);
+    assert_eq!([Kind::Reversal, Kind::SecretReversal].map(|kind| catalog.count(kind as u8)), [0, 200]);
+}

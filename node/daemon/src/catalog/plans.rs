@@ -1,0 +1,95 @@
+//! The service of `plan.proto`: an operator's change with its plan, its entry in the history, and
+//! its lines in the audit log (docs/changes.md).
+
+use std::sync::Arc;
+
+use rpc::AuditedCommand;
+use rpc::proto::v1 as pb;
+use rpc::proto::v1::plan_service_server::PlanService;
+use tenure_catalog::history::{self, Author};
+use tenure_catalog::plan::Plan;
+use tenure_catalog::{ChangedValues, Draft, changed_values};
+use tonic::{Request, Response, Status};
+
+use super::service::{Answer, Service, described};
+use super::{CatalogNode, aside};
+
+/// What the node knows of a change before it is made.
+#[derive(Default)]
+pub(super) struct Drafted {
+    pub(super) outcome: pb::ChangeCatalogResponse,
+    /// The ids of the shares that it adds or changes.
+    pub(super) shares: Vec<u64>,
+    pub(super) plan: Plan,
+    pub(super) values: Vec<ChangedValues>,
+    /// The number under which it can be undone, or else 0.
+    pub(super) number: u64,
+    /// The plan's risks, if the operator has yet to agree to them.
+    pub(super) awaits_consent: Option<u64>,
+}
+
+impl Drafted {
+    /// Plans a checked change, and adds it to the history.
+    pub(super) fn complete(mut draft: Draft, mut drafted: Drafted, author: &Author, imports: bool) -> (Draft, Drafted) {
+        // The nodes have followed their files so far, so an import gives nobody a right.
+        if !imports {
+            drafted.plan = Plan::of(&draft);
+        }
+        drafted.values = changed_values(&draft);
+        if imports || !drafted.values.is_empty() {
+            match draft.add_to_history(author, &drafted.values) {
+                Ok(number) => drafted.number = number,
+                Err(_) if imports => {}
+                Err(why) => drafted.outcome.warnings.push(format!("this change cannot be undone: {why}")),
+            }
+        }
+        (draft, drafted)
+    }
+}
+
+/// Writes one line for each record that a change has altered.
+pub(super) fn audit_values(author: &Author, changed: &[ChangedValues]) {
+    for ChangedValues { record, values } in changed {
+        tracing::info!(target: "audit", record, values, from = author.address, who = author.who, "a record of the catalog has changed");
+    }
+}
+
+impl CatalogNode {
+    /// Runs a change to its end even if the caller leaves. The audit log gets it unless it is only
+    /// planned.
+    pub(super) async fn change_audited(
+        self: &Arc<Self>,
+        request: pb::ChangeWithPlanRequest,
+    ) -> Result<pb::ChangeWithPlanResponse, Status> {
+        let asked = request.change.as_ref();
+        let what = match request.undo {
+            0 => described(asked.and_then(|asked| asked.change.as_ref())),
+            number => format!("undo change {number}"),
+        };
+        if asked.is_some_and(|asked| asked.dry_run) {
+            return self.change(request, what).await;
+        }
+        let node = Arc::clone(self);
+        rpc::for_caller(async move {
+            let audit = AuditedCommand::new(&node.options.events, "")?;
+            let response = node.change(request, what.clone()).await.inspect_err(|why| audit.failed(&what, why))?;
+            if response.awaits_consent == 0 {
+                audit.done(&what, None);
+            }
+            Ok(response)
+        })
+        .await
+    }
+}
+
+#[tonic::async_trait]
+impl PlanService for Service {
+    async fn change_with_plan(&self, request: Request<pb::ChangeWithPlanRequest>) -> Answer<pb::ChangeWithPlanResponse> {
+        self.0.change_audited(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn list_catalog_changes(&self, _: Request<pb::ListCatalogChangesRequest>) -> Answer<pb::ListCatalogChangesResponse> {
+        let catalog = self.0.newest().await?;
+        aside(move || Response::new(pb::ListCatalogChangesResponse { changes: history::list(&catalog) })).await
+    }
+}
