@@ -248,7 +248,13 @@ class Windows(SmbClient):
         self.through_handle("old", (MAY_READ | MAY_DELETE, SHARE_ALL, OPEN, 0), lambda file: (raw_smb.SET, setting(file, raw_smb.RENAME, name)))
 
     def symlink(self) -> None:
-        self.through_handle("new", PLACEHOLDER, turning_into_link)
+        try:
+            self.through_handle("new", PLACEHOLDER, turning_into_link)
+        except Refused:
+            # Windows deletes the empty file that it could not turn into a link.
+            self.smb.set(self.file, raw_smb.DISPOSITION, b"\1")
+            self.smb.close(self.file)
+            raise
 
 
 class ByPath(SmbClient):

@@ -283,6 +283,11 @@ def faults_at(points: list[str], kind: Kind) -> list[Fault]:
     return [Fault(kind, number) for number in numbers] + [Fault(kind, number, DEFERRED_SECONDS) for number in paused]
 
 
+def without_leftover(row: Row, entries: tuple[str, ...]) -> tuple[str, ...]:
+    """NFS sets an ACL after the creation. If that fails the empty file stays, because another client may use it already."""
+    return tuple(entry for entry in entries if not (row.operation == "save_with_acl" and entry.startswith("new ") and "'alice'" not in entry))
+
+
 def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
     first = Play(sweep, share, row)
     untouched = first.entries()
@@ -301,7 +306,7 @@ def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
         if result not in allowed and (row.stays_away or sweep.points):
             seconds = PATIENCE if row.stays_away else CACHED_SECONDS
             result = replace(result, entries=play.await_entries([order.entries for order in allowed], seconds))
-        has_failed_cleanly = kind is Kind.EIO and result.answer != "OK" and result.entries in after_failure
+        has_failed_cleanly = kind is Kind.EIO and result.answer != "OK" and without_leftover(row, result.entries) in after_failure
         if result not in allowed and not has_failed_cleanly:
             wrong.append(f"{play.points[-1]} (point {fault.point}, pause {fault.pause} s): {result}")
     assert not wrong, "\n".join([f"{len(wrong)} faults change the result, which has to be one of", *map(str, allowed), "but it is", *wrong])

@@ -156,11 +156,12 @@ impl Share {
     }
 }
 
-/// True if the entry is of this kind, is empty, and has one name.
+/// True if the entry is of this kind, and has one name. A file also has to be empty, because a
+/// written one keeps its mark. A folder may have entries: both clients look its name up before
+/// they send a mkdir, so only a repeat asks for one that exists.
 fn is_untouched(entry: &Handle, kind: Kind) -> storage::Result<bool> {
     let stat = entry.stat()?;
-    let is_empty = if stat.kind == Kind::File { stat.size == 0 } else { !entry.has_entries()? };
-    Ok(stat.kind == kind && is_empty && stat.links == 1 && !entry.is_through_symlink())
+    Ok(stat.kind == kind && (kind == Kind::Directory || stat.size == 0) && stat.links == 1 && !entry.is_through_symlink())
 }
 
 impl Open {
