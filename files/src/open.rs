@@ -96,7 +96,7 @@ pub struct Open {
     pub(crate) writer: Option<OpenId>,
     /// Of such an open: that of its client's delegation.
     pub(crate) delegation: Option<OpenId>,
-    has_locked: AtomicBool,
+    pub(crate) has_locked: AtomicBool,
     /// The file had no other hard link when this open marked it for deletion.
     had_one_link_when_marked: AtomicBool,
     has_audited_write: AtomicBool,

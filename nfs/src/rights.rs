@@ -9,7 +9,7 @@ use identity::Token;
 use crate::client::Client;
 use crate::credential::Credential;
 use crate::life::Life;
-use crate::state::Part;
+use crate::state::{Part, WRITE};
 
 /// The user of an open.
 #[derive(Debug, Clone)]
@@ -34,16 +34,15 @@ impl PresentUser {
 
 impl Life {
     pub(crate) async fn close_opens_without_rights(&self, client: &Client) {
-        let parts: Vec<Part> = client.states.lock().opens.values().flat_map(|state| &state.parts).cloned().collect();
         let mut users: Vec<PresentUser> = Vec::new();
         let mut lost = BTreeSet::new();
-        for part in parts {
+        for (part, has_locked) in parts_of(client) {
             let Some(user) = &part.user else { continue };
             if !users.iter().any(|known| known.is_of(&part, user)) {
                 users.extend(self.present_user(client, part.share, &user.credential).await);
             }
             if let Some(present) = users.iter().find(|known| known.is_of(&part, user))
-                && has_lost_rights(&part, user, present).await
+                && has_lost_rights(&part, has_locked, user, present).await
             {
                 tracing::info!(user = user.credential.name(), address = %client.address(), open = %part.id, "an NFS open is closed, because its user has lost the rights to it");
                 lost.insert(part.id);
@@ -61,9 +60,21 @@ impl Life {
     }
 }
 
-async fn has_lost_rights(part: &Part, user: &OpenUser, present: &PresentUser) -> bool {
+/// Each open of a client, and whether a lock was taken through it.
+fn parts_of(client: &Client) -> Vec<(Part, bool)> {
+    let states = client.states.lock();
+    let mut parts = Vec::new();
+    for (key, state) in &states.opens {
+        let has_locked = !states.locks_under(key).is_empty();
+        parts.extend(state.parts.iter().map(|part| (part.clone(), has_locked)));
+    }
+    parts
+}
+
+async fn has_lost_rights(part: &Part, has_locked: bool, user: &OpenUser, present: &PresentUser) -> bool {
     let config = present.share.config();
-    if !config.lists_admit(&present.token) {
+    let blocks_others_in_vain = has_locked && part.access & WRITE != 0 && config.is_read_only_for(&present.token);
+    if !config.lists_admit(&present.token) || blocks_others_in_vain {
         return true;
     }
     match &part.open {

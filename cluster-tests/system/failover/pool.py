@@ -4,10 +4,11 @@ import os
 import signal
 import socket
 import time
+from functools import partial
 
 from harness.client import CREATE, OK, SHARING_VIOLATION, Client, status
-from harness.host import equal, folder, logged, pgrep, run, suspend, until
-from harness.kinds import on_machines
+from harness.host import equal, folder, has, logged, pgrep, run, suspend, until
+from harness.kinds import administered, on_machines
 from harness.machines import NODES, V4, V6, holders, ip
 from harness.mounts import view
 from harness.options import OPTIONS
@@ -168,3 +169,20 @@ def check_the_demo_uses_a_pool_where_it_may() -> None:
     demo = (os.environ["TENURE_BINARY"], "demo", "--smb")
     assert "on another node" in run(*demo)
     assert "There is no pool address here" in run(*WITHOUT_CAPABILITIES, *demo)
+
+
+def check_an_address_of_another_machine_is_left_alone() -> None:
+    with administered() as cluster:
+        for address in ("10.0.0.60/24", "fd00::60/64"):
+            bare = address.partition("/")[0]
+            ip(f"addr add {address} dev lan" + " nodad" * (":" in address))
+            has(cluster.do("address", "add", address), f"does not take the address {bare}")
+            has(cluster.ask("status"), f"no node has {bare}")
+            equal(holders(bare), [])
+            ip(f"addr del {address} dev lan")
+            until("a node takes the free address", partial(holders, bare))
+        ip("addr add 10.0.0.61/24 dev lan")
+        cluster.callback(ip, "addr del 10.0.0.61/24 dev lan")
+        has(cluster.do("address", "add", "10.8.0.5/24"), "has no interface in that network")
+        assert "does not take" not in cluster.do("address", "add", "10.0.0.61/24", "probe=false")
+        until("a node takes the address without a probe", partial(holders, "10.0.0.61"))

@@ -98,6 +98,15 @@ def check_an_administrators_day() -> None:
         shown = cluster.json("share", "show", "R&D #1")
         equal((shown["allow"], shown["snapshots"], shown["comment"]), (["bob"], ".snapshots", MARKUP))
 
+    def a_slip_is_confirmed_and_undone() -> None:
+        has(submit("Save", allow=""), "Nothing has changed yet", "every other user can read and write")
+        look("question")
+        has(submit("Confirm"), "Changed the share")
+        follow("Changes")
+        look("changes")
+        has(confirm("Undo", "allow: bob -> (not set)"), "Undid change", "every other user can no longer get in")
+        follow("Shares", "R&D #1")
+
     def a_snapshot_comes_and_goes() -> None:
         has(submit("Take a snapshot"), "Took the snapshot manual-")
         look("share")
@@ -168,6 +177,7 @@ def check_an_administrators_day() -> None:
         the_administrator_logs_on()
         a_new_user_gets_a_share()
         two_administrators_change_one_share()
+        a_slip_is_confirmed_and_undone()
         a_snapshot_comes_and_goes()
         files_and_sessions_end()
         another_site_changes_nothing()

@@ -14,7 +14,7 @@ use rustix::io::Errno;
 use rustix::net::{AddressFamily, RecvFlags, SocketFlags, SocketType, eth, ipproto, recv, socket_with, sockopt};
 
 use super::network::Network;
-use super::{Pool, announce};
+use super::{Pool, PoolAddress, announce};
 
 const PROBES: usize = 3;
 /// The RFCs wait for a second, which suits a link that has just come up. A node's link is in use,
@@ -57,12 +57,11 @@ impl Pool {
         drop(verdicts.wait_for(|verdicts| listed.iter().all(|address| has_ended(verdicts.get(&address.ip)))).await);
     }
 
-    /// One sentence for each address that the node leaves to another machine.
+    /// Says why this machine or its network keeps the node from taking an address. It blocks.
     #[doc(hidden)]
-    pub fn conflicts(&self) -> Vec<String> {
-        let addresses = self.addresses();
-        let taken = addresses.iter().filter(|address| self.objection_to(address.ip) == Some(TAKEN));
-        taken.map(|address| format!("does not take the address {}: {TAKEN}", address.ip)).collect()
+    pub fn obstacle_to(&self, address: &PoolAddress) -> Option<String> {
+        let is_taken = self.objection_to(address.ip) == Some(TAKEN);
+        super::check(address).err().or_else(|| is_taken.then(|| TAKEN.to_owned()))
     }
 
     /// Says why the node must not offer to take an address yet.

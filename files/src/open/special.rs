@@ -173,7 +173,11 @@ impl Open {
         self.check_reparse_change(caller)?;
         self.refuse_if_found_by_name()?;
         self.follow_rename(caller).await;
-        self.present_inode(caller).await?.require_removable(caller).await?;
+        // With Windows permissions the open's rights decide, so a creator may replace a new file.
+        let could_delete = self.special.is_none() && self.access.contains(AccessMask::DELETE) && !self.share.volume.is_unix();
+        if !could_delete {
+            self.present_inode(caller).await?.require_removable(caller).await?;
+        }
         let (share, token, entry) = (Arc::clone(&self.share), Arc::clone(&caller.token), self.entry());
         let plan = move || {
             let link = if let Entry::File(handle) = &entry { handle.present_link()? } else { entry.named().link() };

@@ -40,6 +40,11 @@ const SETTLES_WITHIN: Duration = Duration::from_secs(4);
 const LOOKS_AT_ONCE: usize = 4;
 /// A look that takes longer lets the next share have its turn, so that a share that hangs delays no other.
 const TURN_MAX: Duration = Duration::from_millis(100);
+/// New shares that a serving node starts at a time, and how long each may keep its turn. A start
+/// makes and syncs files. On a busy machine each takes longer than [`TURN_MAX`], and hundreds at
+/// once would starve the log and the clients.
+const STARTS_AT_ONCE: usize = 2;
+const START_MAX: Duration = Duration::from_secs(2);
 /// Removals of a share's probes that run at a time.
 const REMOVERS_MAX: usize = 4;
 
@@ -64,14 +69,16 @@ struct Supervisor<'a> {
 /// Supervises each share for as long as it is in the list. It runs until it is dropped.
 pub(super) async fn run_all(shares: &Shares, cluster: &NodeCluster, others: &Admin) {
     let (turns, mut list) = (&Semaphore::new(LOOKS_AT_ONCE), shares.list.subscribe());
+    let starts = &Semaphore::new(STARTS_AT_ONCE);
     let (mut running, mut known) = (FuturesUnordered::new(), Vec::<Arc<Slot>>::new());
     loop {
         let slots = list.borrow_and_update().slots.clone();
         let supervised: BTreeSet<usize> = known.iter().map(|slot| Arc::as_ptr(slot).addr()).collect();
+        let starts = known.iter().any(|slot| slot.served_now().is_some()).then_some(starts);
         for slot in slots.iter().filter(|slot| !supervised.contains(&Arc::as_ptr(slot).addr())).cloned() {
             shares.members_wanted.notify_one();
             running.push(async move {
-                let work = futures::future::join(run(shares, &slot, cluster, others, turns), shares.keep_up(&slot));
+                let work = futures::future::join(run(shares, &slot, cluster, others, turns, starts), shares.keep_up(&slot));
                 slot.registration.removed.run_until_cancelled(work).await
             });
         }
@@ -83,8 +90,16 @@ pub(super) async fn run_all(shares: &Shares, cluster: &NodeCluster, others: &Adm
     }
 }
 
-/// Supervises one share until it is dropped.
-async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, others: &Admin, turns: &Semaphore) {
+/// Supervises one share until it is dropped. A share that is added beside served ones takes turns
+/// at `starts` until it is first served.
+async fn run(
+    shares: &Shares,
+    slot: &Slot,
+    cluster: &NodeCluster,
+    others: &Admin,
+    turns: &Semaphore,
+    mut starts: Option<&Semaphore>,
+) {
     if let Some(outer) = slot.config().inside {
         return inner::follow(shares, slot, outer).await;
     }
@@ -104,8 +119,12 @@ async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, others: &Admin
     };
     loop {
         let suspensions = supervisor.await_end_of_fence().await;
-        match in_turn(turns, || supervisor.begin(members.borrow_and_update().clone())).await {
-            Ok(Some((folder, share))) => supervisor.serve(folder, &share, suspensions, turns).await,
+        let (queue, turn_max) = starts.map_or((turns, TURN_MAX), |starts| (starts, START_MAX));
+        match in_turn_of(queue, turn_max, || supervisor.begin(members.borrow_and_update().clone())).await {
+            Ok(Some((folder, share))) => {
+                starts = None;
+                supervisor.serve(folder, &share, suspensions, turns).await;
+            }
             Ok(None) => {}
             Err(error) => {
                 let path = &slot.config().path;
@@ -119,9 +138,13 @@ async fn run(shares: &Shares, slot: &Slot, cluster: &NodeCluster, others: &Admin
 
 /// Begins a look once it is this share's turn. The look is boxed, so that an idle share does not keep its memory.
 async fn in_turn<F: Future>(turns: &Semaphore, look: impl FnOnce() -> F) -> F::Output {
+    in_turn_of(turns, TURN_MAX, look).await
+}
+
+async fn in_turn_of<F: Future>(turns: &Semaphore, turn_max: Duration, look: impl FnOnce() -> F) -> F::Output {
     let turn = turns.acquire().await;
     let mut look = Box::pin(look());
-    if let Ok(done) = timeout(TURN_MAX, &mut look).await {
+    if let Ok(done) = timeout(turn_max, &mut look).await {
         return done;
     }
     drop(turn);

@@ -34,6 +34,8 @@ pub enum Kind {
     PastChange = 13,
     /// The values that undo the change with this number.
     Reversal = 14,
+    /// The keys of the last share that has left a folder. It is named by that share's path.
+    Vacated = 15,
     User = CatalogKey::FIRST_SECRET_KIND,
     Domain = CatalogKey::FIRST_SECRET_KIND + 1,
     /// The certificate authority that `tenure init` has made.
@@ -172,6 +174,7 @@ impl Kind {
             Kind::WebLogon => "web logon",
             Kind::PastChange => "change",
             Kind::Reversal => "reversal",
+            Kind::Vacated => "vacated folder",
             Kind::SecretReversal => "secret reversal",
         }
     }
@@ -215,6 +218,7 @@ impl Kind {
             | Kind::WebLogon
             | Kind::PastChange
             | Kind::Reversal
+            | Kind::Vacated
             | Kind::SecretReversal
             | Kind::Authority => usize::MAX,
         }
@@ -243,6 +247,7 @@ impl Kind {
             | Kind::WebLogon
             | Kind::PastChange
             | Kind::Reversal
+            | Kind::Vacated
             | Kind::SecretReversal
             | Kind::Token => &[],
         }

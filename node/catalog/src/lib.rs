@@ -32,6 +32,7 @@ mod suggestion;
 mod tests;
 mod text;
 mod units;
+mod vacated;
 mod values;
 
 pub use self::shares::{address_of, needed_level, overlap, server_rules, share_spec};

@@ -7,11 +7,12 @@
 mod accounts;
 mod keys;
 mod lists;
+mod overlaps;
 
 use rpc::proto::v1 as pb;
 use sha2::{Digest as _, Sha256};
 
-use super::{Draft, Kind, Record};
+use super::{Draft, Kind, Record, key};
 
 /// The steps that one answer has.
 const STEPS_MAX: usize = 1000;
@@ -57,6 +58,7 @@ impl Plan {
             plan.add_record(before.as_ref(), after, draft);
         }
         lists::add_steps(&mut plan, draft);
+        overlaps::add_steps(&mut plan, draft);
         plan
     }
 
@@ -68,8 +70,20 @@ impl Plan {
             accounts::add_account(self, before, after, draft);
         } else if [Kind::Server, Kind::Domain, Kind::Idmap].contains(&kind) {
             accounts::add_settings(self, kind, before, after);
-        } else if let (Kind::Address, Some(address), None) = (kind, before, after) {
-            self.step(Effect::Loss, format!("the clients of {address} are disconnected"));
+        } else if kind == Kind::Address {
+            self.add_address(before, after);
+        }
+    }
+
+    fn add_address(&mut self, before: Option<&Record>, after: Option<&Record>) {
+        match (before, after) {
+            (Some(address), None) => {
+                self.step(Effect::Loss, format!("{address} leaves the pool, and any client of it is disconnected"))
+            }
+            (_, Some(address)) if !address.flag(key::PROBE) && before.is_none_or(|before| before.flag(key::PROBE)) => {
+                self.risk(Effect::Caution, format!("a node takes {address} even if another machine has it"));
+            }
+            (_, Some(_)) | (None, None) => {}
         }
     }
 

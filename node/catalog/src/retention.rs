@@ -87,13 +87,11 @@ impl Kept {
         has_grace && (self.retention(before) != self.retention(after) || grace_of(after) < grace_of(before))
     }
 
-    /// Stores the longest retention under which the share's bins or snapshots have been kept.
-    fn note_former(self, before: &Record, after: &mut Record, now: u64) {
+    /// Stores the longest retention under which `earlier` shares have kept the bins or snapshots.
+    fn note_former(self, earlier: &[&Record], after: &mut Record, now: u64) {
         let new = self.retention(after);
-        if new == self.retention(before) {
-            return;
-        }
-        let held = self.retention(before).into_iter().chain(self.still_held(before, now)).reduce(Retention::max);
+        let of_earlier = earlier.iter().flat_map(|share| [self.retention(share), self.still_held(share, now)]);
+        let held = of_earlier.flatten().reduce(Retention::max);
         let numbers = match (held, new) {
             (Some(held), None) => vec![held.seconds, held.count],
             (Some(held), Some(new)) if new.is_shorter_than(held) => vec![held.seconds, held.count, now],
@@ -106,10 +104,16 @@ impl Kept {
 impl Draft {
     /// Begins the grace of each share whose retention gets shorter. `now` is in seconds since 1970.
     pub fn delay_deletions(&mut self, now: u64) {
+        self.note_vacated_folders(now);
         for mut share in self.written(Kind::Share).cloned().collect::<Vec<_>>() {
-            let Some(before) = Record::find(&self.base, Kind::Share, &share.name) else { continue };
+            let before = Record::find(&self.base, Kind::Share, &share.name);
             for kept in [Kept::Bins, Kept::Snapshots] {
-                kept.note_former(&before, &mut share, now);
+                // A schedule removes only the snapshots with its own share's id.
+                let predecessor = if kept == Kept::Bins { self.predecessor(&share) } else { None };
+                let is_changed = before.as_ref().is_some_and(|before| kept.retention(before) != kept.retention(&share));
+                if is_changed || predecessor.is_some() {
+                    kept.note_former(&before.iter().chain(&predecessor).collect::<Vec<_>>(), &mut share, now);
+                }
             }
             self.put(share);
         }

@@ -22,8 +22,15 @@ impl Draft {
     /// in the same command.
     pub(super) fn note_slips(&mut self, record: &Record, setting: &Setting, earlier: &[Setting]) {
         let found = overrides(setting, earlier).into_iter().chain(takes_nothing(record, setting)).chain(joins_patterns(setting));
-        let room = SLIPS_MAX - self.slips.len();
-        self.slips.extend(found.take(room).map(|slip| format!("{record}: {slip}")));
+        for slip in found {
+            self.note_slip(record, &slip);
+        }
+    }
+
+    pub(super) fn note_slip(&mut self, record: &Record, slip: &str) {
+        if self.slips.len() < SLIPS_MAX {
+            self.slips.push(format!("{record}: {slip}"));
+        }
     }
 }
 

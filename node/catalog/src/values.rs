@@ -59,6 +59,7 @@ pub(super) fn named(kind: Kind, name: &str) -> Result<Record, String> {
         | Kind::WebLogon
         | Kind::PastChange
         | Kind::Reversal
+        | Kind::Vacated
         | Kind::SecretReversal
         | Kind::Token => None,
     };

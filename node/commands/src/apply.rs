@@ -24,5 +24,6 @@ pub(crate) async fn run(asked: &Apply) -> Result<(), Failure> {
     let text = rpc::text::decode(read(&asked.file)?)
         .map_err(|error| Failure::Usage(format!("cannot read {}: {error}", asked.file.display())))?;
     let has_secret = text.lines().any(|line| !line.trim_start().starts_with('#') && document::may_set_secret(line));
-    change_and_print(Change::Document(text), &asked.how, has_secret).await
+    let how = Changing { is_from_input: asked.file.as_os_str() == "-", ..asked.how.through(asked.how.remote.clone()) };
+    change_and_print(Change::Document(text), &how, has_secret).await
 }

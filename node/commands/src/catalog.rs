@@ -29,15 +29,19 @@ pub struct Changing {
     /// Do not ask before a change that exposes files or deletes data; without a terminal the command never asks
     #[arg(long, short)]
     pub(crate) yes: bool,
+    /// Standard input has the change, so an answer has to come from the terminal itself.
+    #[arg(skip)]
+    pub(crate) is_from_input: bool,
     #[command(flatten)]
     pub(crate) remote: Remote,
 }
 
 impl Changing {
     pub(crate) fn manner(&self) -> Manner {
+        let can_ask = if self.is_from_input { consent::has_terminal_beside_input() } else { consent::has_terminal() };
         if self.dry_run {
             Manner::DryRun
-        } else if self.yes || !consent::has_terminal() {
+        } else if self.yes || !can_ask {
             Manner::AtOnce
         } else {
             Manner::AskingFirst(consent::ask)
@@ -46,7 +50,7 @@ impl Changing {
 
     /// The same options for another way to the cluster.
     pub(crate) fn through(&self, remote: Remote) -> Changing {
-        Changing { dry_run: self.dry_run, yes: self.yes, remote }
+        Changing { remote, ..*self }
     }
 }
 

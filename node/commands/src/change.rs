@@ -1,6 +1,6 @@
 //! `tenure change`: lists the last changes of the catalog, and takes one back.
 
-use std::num::NonZeroU64;
+use std::num::{NonZeroU64, NonZeroUsize};
 
 use clap::{Args, Subcommand};
 use rpc::proto::v1 as pb;
@@ -26,7 +26,7 @@ pub enum Change {
 pub struct ChangeList {
     /// How many changes to list; the cluster keeps 200
     #[arg(long, value_name = "COUNT", default_value = "20")]
-    last: usize,
+    last: NonZeroUsize,
     #[command(flatten)]
     remote: Remote,
 }
@@ -98,7 +98,7 @@ pub(crate) async fn run(verb: &Change) -> Result<(), Failure> {
             let cluster = cluster(remote)?;
             let listed =
                 cluster.repeating(|endpoint| cluster.list_catalog_changes(endpoint, pb::ListCatalogChangesRequest {})).await;
-            let newest = listed.map_err(Failure::unanswered)?.changes.into_iter().take(*last);
+            let newest = listed.map_err(Failure::unanswered)?.changes.into_iter().take(last.get());
             print(&Listed { changes: newest.rev().map(Past::from).collect() }, remote.output)
         }
         Change::Undo(ChangeUndo { number, how }) => {

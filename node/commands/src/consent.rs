@@ -1,9 +1,13 @@
 //! Asking a person before something is taken from clients.
 
-use std::io::{BufRead, IsTerminal, Write};
+use std::fs::File;
+use std::io::{BufRead, BufReader, IsTerminal, Write};
 
 use clap::Args;
 use tenure_common::exit::Failure;
+
+/// The controlling terminal of the process.
+const TERMINAL: &str = "/dev/tty";
 
 /// Whether it is meant, and why.
 #[derive(Debug, Clone, Args)]
@@ -36,12 +40,21 @@ pub(crate) fn has_terminal() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
+/// True if a person can be asked although standard input has the command's data.
+pub(crate) fn has_terminal_beside_input() -> bool {
+    std::io::stderr().is_terminal() && File::open(TERMINAL).is_ok()
+}
+
+fn read_answer(answer: &mut String) -> std::io::Result<usize> {
+    let input = std::io::stdin();
+    if input.is_terminal() { input.lock().read_line(answer) } else { BufReader::new(File::open(TERMINAL)?).read_line(answer) }
+}
+
 /// Says what will happen, and fails unless the person at the terminal agrees.
 pub(crate) fn ask(what: &str) -> Result<(), Failure> {
-    let input = std::io::stdin();
     let mut answer = String::new();
     let space = if what.ends_with('\n') { "" } else { " " };
-    let asked = write!(std::io::stderr().lock(), "{what}{space}Go on? [y/N] ").and_then(|()| input.lock().read_line(&mut answer));
+    let asked = write!(std::io::stderr().lock(), "{what}{space}Go on? [y/N] ").and_then(|()| read_answer(&mut answer));
     asked.map_err(|error| Failure::Refused(format!("cannot ask for confirmation: {error}")))?;
     if is_yes(&answer) { Ok(()) } else { Err(Failure::Refused("nothing was done".to_owned())) }
 }

@@ -26,7 +26,7 @@ use rpc::ServeOptions;
 use smb::Shares;
 use smb::auth::{ServerNames, Users};
 use smb::domain::Domain;
-use smb::pool::Pool;
+use smb::pool::{Pool, PoolAddress};
 use tenure_sdk::Admin;
 
 use super::clients::Clients;
@@ -51,6 +51,8 @@ pub(super) struct CatalogNode {
     pub(super) front: Option<Front>,
     /// The catalog that the SMB server follows. None until the node has caught up once.
     followed: tokio::sync::Mutex<Option<Catalog>>,
+    /// The addresses that the last followed change has added or altered.
+    new_addresses: Mutex<Vec<PoolAddress>>,
     /// Held during a change, so that the changes through one node do not refute each other.
     changing: tokio::sync::Mutex<()>,
     /// The folders of the shares without symbolic links, by id.
@@ -112,6 +114,7 @@ impl CatalogNode {
             applied,
             front,
             followed,
+            new_addresses: Mutex::default(),
             changing,
             real_paths,
             activity,

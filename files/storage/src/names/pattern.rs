@@ -9,7 +9,7 @@ use crate::error::{Error, Result};
 pub const PATTERN_CHARS_MAX: usize = NAME_BYTES_MAX;
 
 /// A pattern for names (MS-FSA 2.1.4.4), compared without regard to case.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Pattern {
     text: String,
     upper: Vec<char>,

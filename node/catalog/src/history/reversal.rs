@@ -4,9 +4,9 @@
 //!
 //! | the change has | the item's settings |
 //! | --- | --- |
-//! | added the record | `added`, and its `id` or `sid` as `new.KEY` |
+//! | added the record | `added`, and `identity` |
 //! | removed it | `removed`, and the whole record as `old.KEY` |
-//! | altered it | each altered key as `old.KEY` and `new.KEY`, and `old.resolved` |
+//! | altered it | each altered key as `old.KEY` and `new.KEY`, `old.resolved`, and `identity` |
 
 use std::collections::BTreeSet;
 
@@ -20,8 +20,8 @@ const ADDED: &str = "added";
 const REMOVED: &str = "removed";
 const OLD: &str = "old.";
 const NEW: &str = "new.";
-/// The keys that tell a record from a later one of the same name.
-const IDENTITY: [&str; 2] = ["id", "sid"];
+/// The id or the SID after the change. It tells a record from a later one of the same name.
+const IDENTITY: &str = "identity";
 /// The key with the SIDs of the names that are not in the catalog.
 const RESOLVED: &str = "resolved";
 
@@ -52,12 +52,12 @@ fn has_values(item: &Record, key: &str) -> bool {
     [OLD, NEW].iter().any(|side| item.text(&format!("{side}{key}")).is_some())
 }
 
+fn identity(record: &Record) -> &str {
+    record.text("id").or(record.text("sid")).unwrap_or_default()
+}
+
 fn added(after: &Record) -> Record {
-    let mut item = Record::new(after.kind, &after.name).with(ADDED, true);
-    for key in IDENTITY {
-        item.set_list(&format!("{NEW}{key}"), after.list(key).to_vec());
-    }
-    item
+    Record::new(after.kind, &after.name).with(ADDED, true).with(IDENTITY, identity(after))
 }
 
 fn removed(before: Record) -> Record {
@@ -69,7 +69,7 @@ fn removed(before: Record) -> Record {
 }
 
 fn altered(before: &Record, after: &Record) -> Record {
-    let mut item = Record::new(before.kind, &before.name);
+    let mut item = Record::new(before.kind, &before.name).with(IDENTITY, identity(after));
     for (key, _) in before.kind.keys().iter().filter(|(key, _)| before.list(key) != after.list(key)) {
         item.set_list(&format!("{OLD}{key}"), before.list(key).to_vec());
         item.set_list(&format!("{NEW}{key}"), after.list(key).to_vec());
@@ -89,14 +89,19 @@ pub(super) fn apply(draft: &mut Draft, text: &str) -> Result<(), String> {
             None if item.text(REMOVED).is_some() => draft.put(restored(item)),
             None => return Err(format!("{item} has been removed since")),
             Some(_) if item.text(REMOVED).is_some() => return Err(format!("the catalog has a {item} again")),
+            Some(present) if item.text(IDENTITY) != Some(identity(&present)) => {
+                return Err(format!("{item} has another id or SID by now"));
+            }
             Some(present) if item.text(ADDED).is_some() => {
-                if IDENTITY.iter().any(|key| present.list(key) != item.list(&format!("{NEW}{key}"))) {
-                    return Err(format!("{item} has another id or SID by now"));
-                }
                 draft.delete(item.kind, &item.name);
                 deleted.push(present);
             }
-            Some(present) => draft.put(with_old_values(present, &item)?),
+            Some(present) => {
+                if has_values(&item, "password_hash") {
+                    draft.note_slip(&present, "the former password works again");
+                }
+                draft.put(with_old_values(present, &item)?);
+            }
         }
     }
     draft.forget(&deleted, &BTreeSet::new());
@@ -117,7 +122,7 @@ fn with_old_values(mut record: Record, item: &Record) -> Result<Record, String> 
     for (key, _) in item.kind.keys().iter().filter(|(key, _)| has_values(item, key)) {
         let [old, new] = [OLD, NEW].map(|side| item.list(&format!("{side}{key}")));
         if record.list(key) != new && record.list(key) != old {
-            return Err(format!("{key} of {item} has been changed again since. Undo the later change first, or set the key"));
+            return Err(format!("{key} of {item} has another value by now. Undo the later change first, or set the key"));
         }
         record.set_list(key, old.to_vec());
     }

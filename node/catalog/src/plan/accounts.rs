@@ -24,6 +24,9 @@ pub(super) fn add_account(plan: &mut Plan, before: Option<&Record>, after: Optio
         (None, _) => {}
     }
     let Some(user) = after.filter(|account| account.kind == Kind::User) else { return };
+    if before.is_none() && user.text("uid") == Some("0") {
+        plan.risk(Effect::Gain, format!("{user} gets the rights of the uid 0, which is root's"));
+    }
     match (before.is_some_and(|before| is_administrator(draft.base(), before)), is_administrator(draft, user)) {
         (false, true) => plan.risk(Effect::Gain, format!("{user} becomes an administrator, and can take any file over")),
         (true, false) => plan.step(Effect::Loss, format!("{user} is no longer an administrator")),
@@ -32,7 +35,7 @@ pub(super) fn add_account(plan: &mut Plan, before: Option<&Record>, after: Optio
 }
 
 fn is_administrator(catalog: &impl Records, user: &Record) -> bool {
-    group_sids(catalog, user).iter().any(|sid| sid.to_string() == ADMINISTRATORS.1)
+    group_sids(catalog, user).into_iter().chain(user.parsed("sid")).any(|sid| sid.to_string() == ADMINISTRATORS.1)
 }
 
 fn add_altered(plan: &mut Plan, before: &Record, after: &Record) {
@@ -42,10 +45,11 @@ fn add_altered(plan: &mut Plan, before: &Record, after: &Record) {
         (true, true) | (false, false) => {}
     }
     for key in ["sid", "uid", "gid"] {
+        let of_root = if after.text(key) == Some("0") { ", which is root's" } else { "" };
         match (before.text(key), after.text(key)) {
-            (None, Some(new)) => plan.add(Effect::Gain, new == "0", format!("{after} gets the rights of the {key} {new}")),
+            (None, Some(new)) => plan.add(Effect::Gain, new == "0", format!("{after} gets the rights of the {key} {new}{of_root}")),
             (Some(old), Some(new)) if old != new => {
-                plan.risk(Effect::Gain, format!("{after} gets the rights of the {key} {new}, and loses those of {old}"));
+                plan.risk(Effect::Gain, format!("{after} loses the rights of the {key} {old}, and gets those of {new}{of_root}"));
             }
             (Some(old), None) => plan.risk(Effect::Loss, format!("{after} loses the rights of the {key} {old}")),
             (Some(_) | None, _) => {}

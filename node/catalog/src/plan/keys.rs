@@ -8,13 +8,14 @@ use smb::ExportOptions;
 use super::{Effect, Plan};
 use crate::key::{self, Flag, Key};
 use crate::retention::{Kept, grace_of};
-use crate::shares::LISTS;
 use crate::{Draft, Kind, Period, Record, exports, quoted, values};
 
 /// Each flag with its value that exposes something. Then follow the consequences of that value and
 /// of the other one.
-const FLAGS: [(&Flag, bool, &str, &str); 6] = [
-    (key::ANONYMOUS, true, "guests and clients without a user get in", "guests no longer get in"),
+const FLAGS: [(&Flag, bool, &str, &str); 8] = [
+    (key::INHERIT_PERMISSIONS, true, "the masks no longer limit the modes of new files", ""),
+    (key::INHERIT_ACLS, true, "the masks no longer limit a folder's default ACL", ""),
+    (key::ANONYMOUS, true, "clients without a user get in, unless its lists keep them out", "guests no longer get in"),
     (key::ENCRYPT, false, "clients get in without encryption", "clients that cannot encrypt no longer get in"),
     (key::NFS_ROOT_SQUASH, false, "root of each NFS client may do everything", "root of NFS clients acts as nobody"),
     (key::HIDE_UNREADABLE, false, "users see the names of files that they may not read", "users no longer see unreadable files"),
@@ -22,8 +23,7 @@ const FLAGS: [(&Flag, bool, &str, &str); 6] = [
     (key::AUDIT, false, "the audit log no longer shows what clients do", ""),
 ];
 /// The keys whose every change may give users other files than before.
-const OF_IDENTITY: [(&Key, &str); 6] = [
-    (key::PATH, "its users get another folder"),
+const OF_IDENTITY: [(&Key, &str); 5] = [
     (key::FORCE_USER, "its users act under another uid"),
     (key::FORCE_GROUP, "its users act in another group"),
     (key::GUEST_ONLY.key(), "its users act under another uid"),
@@ -35,21 +35,18 @@ const MODES: [(&Key, u32); 4] =
     [(key::CREATE_MASK, 0o744), (key::DIRECTORY_MASK, 0o755), (key::FORCE_CREATE_MODE, 0), (key::FORCE_DIRECTORY_MODE, 0)];
 
 pub(super) fn add_share(plan: &mut Plan, before: Option<&Record>, after: Option<&Record>, draft: &Draft) {
-    match (before, after) {
-        (Some(before), Some(after)) => {
-            let mut change = ShareChange { plan, before, after };
-            change.add_permissions();
-            change.add_flags();
-            change.add_hosts();
-            change.add_exports();
-            change.add_patterns();
-            change.add_retentions();
-        }
-        (None, Some(share)) => add_new_share(plan, share, draft),
+    let predecessor = after.and_then(|share| draft.predecessor(share));
+    match (before.or(predecessor.as_ref()), after) {
+        (Some(before), Some(after)) => ShareChange { plan, before, after, subject: after.to_string() }.add_all(),
+        (None, Some(share)) => add_new_share(plan, share),
         (Some(share), None) => {
-            plan.risk(Effect::Deletion, format!("{share} is removed, and its clients are disconnected. Its files stay"))
+            plan.risk(Effect::Deletion, format!("{share} is removed, and its clients are disconnected. Its files stay"));
         }
         (None, None) => {}
+    }
+    if let (Some(_), Some(before), Some(after)) = (before, &predecessor, after) {
+        ShareChange { plan, before, after, subject: format!("{after}, compared with {before}, which has had its new folder") }
+            .add_all();
     }
     let ignores_modes = |share: &&Record| share.text(key::NFS).is_some() && !is_unix(share);
     if let (None, Some(share)) = (before.filter(ignores_modes), after.filter(ignores_modes)) {
@@ -60,11 +57,18 @@ pub(super) fn add_share(plan: &mut Plan, before: Option<&Record>, after: Option<
     }
 }
 
+/// The end of a sentence about a change of an export's options.
+fn options_text(old: ExportOptions, new: ExportOptions) -> String {
+    let [old, new] =
+        [old, new].map(|options| if options == ExportOptions::default() { "the defaults".to_owned() } else { options.to_string() });
+    format!(", with {new} in place of {old}")
+}
+
 fn is_unix(share: &Record) -> bool {
     share.text(key::PERMISSIONS) == Some("unix")
 }
 
-fn add_new_share(plan: &mut Plan, share: &Record, draft: &Draft) {
+fn add_new_share(plan: &mut Plan, share: &Record) {
     let defaults = Record::new(Kind::Share, "");
     for (flag, exposing, consequence, _) in FLAGS {
         if share.flag(flag) == exposing && defaults.flag(flag) != exposing {
@@ -74,39 +78,48 @@ fn add_new_share(plan: &mut Plan, share: &Record, draft: &Draft) {
     for network in share.list(key::NFS) {
         plan.step(Effect::Gain, format!("{share}: the machines of {network} can mount it with NFS"));
     }
-    let Some(outer_id) = share.text("inside") else { return };
-    let limits = || {
-        LISTS.into_iter().filter(|key| *key != key::ADMINS).chain([key::HOSTS, key::VETO, key::READ_ONLY.key(), key::ENCRYPT.key()])
-    };
-    let is_wider = |outer: &Record| {
-        let has_more = share.list(key::ADMINS).iter().any(|name| !outer.list(key::ADMINS).contains(name));
-        let opens =
-            [key::ANONYMOUS.key(), key::NFS].iter().any(|key| share.text(key).is_some() && share.list(key) != outer.list(key));
-        has_more || opens || limits().any(|key| outer.text(key).is_some() && outer.list(key) != share.list(key))
-    };
-    let outer = draft.all_with(Kind::Share, outer_id).into_iter().find(|outer| outer.text(key::ID) == Some(outer_id));
-    if let Some(outer) = outer.filter(is_wider) {
-        plan.risk(Effect::Gain, format!("{share} shows files of {outer}, but that share's keys for access do not bind it"));
-    }
 }
 
 struct ShareChange<'a> {
     plan: &'a mut Plan,
     before: &'a Record,
     after: &'a Record,
+    /// The words with which each step begins.
+    subject: String,
 }
 
 impl ShareChange<'_> {
+    fn add_all(mut self) {
+        self.add_path();
+        self.add_permissions();
+        self.add_flags();
+        self.add_hosts();
+        self.add_exports();
+        self.add_patterns();
+        self.add_retentions();
+    }
+
     fn risk(&mut self, effect: Effect, consequence: &str) {
-        self.plan.risk(effect, format!("{}: {consequence}", self.after));
+        self.plan.risk(effect, format!("{}: {consequence}", self.subject));
     }
 
     fn step(&mut self, effect: Effect, consequence: &str) {
-        self.plan.step(effect, format!("{}: {consequence}", self.after));
+        self.plan.step(effect, format!("{}: {consequence}", self.subject));
     }
 
     fn differs(&self, key: &str) -> bool {
         self.before.list(key) != self.after.list(key)
+    }
+
+    fn add_path(&mut self) {
+        match (self.before.text(key::PATH), self.after.text(key::PATH)) {
+            (Some(_), None) => self.risk(Effect::Loss, "without a path, no node serves it"),
+            (Some(old), Some(new)) if old.contains("%U") && !new.contains("%U") => {
+                self.risk(Effect::Gain, "its path has no %U any more, so all its users get the same folder");
+            }
+            (old, Some(new)) if old != Some(new) => self.risk(Effect::Gain, &format!("its users get the files in {}", quoted(new))),
+            (Some(_) | None, _) => {}
+        }
     }
 
     fn add_permissions(&mut self) {
@@ -184,10 +197,10 @@ impl ShareChange<'_> {
                 }
                 (Some(_), None) => self.step(Effect::Loss, &format!("machines of {network} can no longer mount it with NFS")),
                 (Some(old), Some(new)) if new.may_allow_more_than(old) => {
-                    self.risk(Effect::Gain, &format!("NFS clients get more rights: {network}{old} becomes {network}{new}"));
+                    self.risk(Effect::Gain, &format!("the NFS clients of {network} get more rights{}", options_text(old, new)));
                 }
                 (Some(old), Some(new)) if new != old => {
-                    self.step(Effect::Loss, &format!("NFS clients lose rights: {network}{old} becomes {network}{new}"));
+                    self.step(Effect::Loss, &format!("the NFS clients of {network} lose rights{}", options_text(old, new)));
                 }
                 (Some(_) | None, _) => {}
             }

@@ -42,7 +42,7 @@ struct Subject {
 /// A share that is served after the change.
 struct ListedShare {
     record: Record,
-    /// None for a new share.
+    /// None for a new share, unless that has a predecessor.
     old_record: Option<Record>,
     specs: Both<Option<ShareSpec>>,
 }
@@ -68,7 +68,10 @@ pub(super) fn add_steps(plan: &mut Plan, draft: &Draft) {
         let Some(record) = after.or(before.as_ref()) else { continue };
         let old = before.as_ref().map(|user| sids_of(draft.base(), user)).unwrap_or_default();
         let new = after.map(|user| sids_of(draft, user)).unwrap_or_default();
-        let affected: BTreeSet<&usize> = old.symmetric_difference(&new).filter_map(|sid| naming.get(sid)).flatten().collect();
+        // The former uid loses all that the user is named for.
+        let has_other_uid = before.as_ref().and_then(unix_id) != after.and_then(unix_id);
+        let differing = if has_other_uid { &old | &new } else { &old ^ &new };
+        let affected: BTreeSet<&usize> = differing.iter().filter_map(|sid| naming.get(sid)).flatten().collect();
         let user = Subject::of_account(record, draft);
         for share in affected.into_iter().map(|position| &shares[*position]) {
             if !compared.contains(&(share.record.place(), user.name.clone())) {
@@ -111,6 +114,17 @@ impl Subject {
         Subject { name: account.to_string(), tokens, is_user: account.kind == Kind::User }
     }
 
+    /// A name that is not an account's. It may still be the SID or the id of one.
+    fn of_sid(name: &str, sid: &Sid, draft: &Draft) -> Subject {
+        fn token_in(catalog: &impl Records, sid: &Sid) -> Token {
+            let user =
+                catalog.record(Kind::Sid, &sid.to_string()).and_then(|index| token_of(catalog, Kind::User, index.text("account")?));
+            user.unwrap_or_else(|| stranger_in(std::slice::from_ref(sid)))
+        }
+        let tokens = Both { old: Some(token_in(draft.base(), sid)), new: Some(token_in(draft, sid)) };
+        Subject { name: quoted(name), tokens, is_user: UnixId::of(sid.as_bytes()).is_some_and(UnixId::is_user) }
+    }
+
     fn with_token(name: String, token: Token) -> Subject {
         Subject { name, tokens: Both { old: Some(token.clone()), new: Some(token) }, is_user: false }
     }
@@ -145,7 +159,7 @@ fn is_admin(spec: Option<&ShareSpec>, token: Option<&Token>) -> bool {
 
 impl ListedShare {
     fn of(record: Record, draft: &Draft) -> Option<ListedShare> {
-        let old_record = Record::find(draft.base(), Kind::Share, &record.name);
+        let old_record = Record::find(draft.base(), Kind::Share, &record.name).or_else(|| draft.predecessor(&record));
         let old = old_record.as_ref().and_then(|old| spec_of(old, draft.base()));
         let new = Some(spec_of(&record, draft)?);
         Some(ListedShare { record, old_record, specs: Both { old, new } })
@@ -199,12 +213,7 @@ impl ListedShare {
             .into_iter()
             .filter_map(|kind| draft.get(kind, name).or_else(|| draft.base().record(kind, name)));
         let account = accounts.find(|account| account.parsed("sid").as_ref() == Some(&sid));
-        Some(
-            account.map_or_else(
-                || Subject::with_token(quoted(name), stranger_in(&[sid])),
-                |account| Subject::of_account(&account, draft),
-            ),
-        )
+        Some(account.map_or_else(|| Subject::of_sid(name, &sid, draft), |account| Subject::of_account(&account, draft)))
     }
 
     fn old_list(&self, key: &str) -> &[String] {

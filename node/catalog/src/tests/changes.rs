@@ -69,11 +69,11 @@ fn each_exposure_and_each_deletion_is_a_risk() {
         ("share set data comment=x", "share set data anonymous=true", "guests"),
         ("share set data comment=x", "share set data admins=bob", "user 'bob' acts as root"),
         ("share set data comment=x", "share set data force_user=bob", "another uid"),
-        ("share set data comment=x", "share set data path=/srv", "another folder"),
+        ("share set data comment=x", "share set data path=/srv", "the files in '/srv'"),
         ("share set data comment=x", "share set data create_mask=0666", "more rights to new files"),
         ("share set data comment=x", "share set data nfs=10.0.0.0/8", "10.0.0.0/8 can mount"),
         ("share set data comment=x", "user set bob groups+=administrators", "becomes an administrator"),
-        ("share set data comment=x", "user set bob uid=1001", "rights of the uid 1001"),
+        ("share set data comment=x", "user set bob uid=1001", "gets those of 1001"),
         ("share set data comment=x", "share remove data", "is removed"),
         ("share set data allow=alice", "share set data allow+=S-1-1-0", "can read and write"),
         ("share set data read_only=true", "share set data read_only=false", "every user can read and write"),
@@ -89,6 +89,9 @@ fn each_exposure_and_each_deletion_is_a_risk() {
         ("share set data nfs_security=krb5i", "share set data nfs_security=krb5", "only sec=krb5"),
         ("share set data veto=*.key", "share set data veto=*.tmp", "reach the files named '*.key'"),
         ("share set data allow=alice", "share add part path=/srv/data/part permissions=unix", "shows files of share 'data'"),
+        ("share add part path=/srv/data/part permissions=unix", "share set part deny=bob", "less strict in: deny"),
+        ("share add homes path=/srv/homes/%U", "share add all path=/srv/homes", "a folder for each user"),
+        ("share remove data", "share add again path=/srv/data", "private ones are open"),
         ("share set data recycle=14d", "share set data recycle=1m", "older than 1m"),
         ("share set data recycle=14d", "share set data recycle=", "no longer go to a recycle bin"),
         ("share set data snapshot_every=1h snapshot_keep=48", "share set data snapshot_keep=4", "newest 4"),
@@ -103,6 +106,26 @@ fn each_exposure_and_each_deletion_is_a_risk() {
         let steps = table.plan(command);
         assert!(steps.iter().any(|step| step.starts_with('!') && step.contains(words)), "{command}: {steps:?}");
     }
+}
+
+#[test]
+fn a_new_name_for_a_folder_keeps_the_comparison_and_the_grace() {
+    let mut table = Table::after(&[OFFICE, &["share set data allow=staff hosts=10.0.0.0/8 recycle=14d"]].concat());
+    table.apply("[[share]]\nname = 'work'\npath = '/srv/data'\npermissions = 'unix'\nrecycle = '1m'").unwrap();
+    for words in ["every other user can read and write", "all networks", "older than 1m"] {
+        assert!(table.steps().iter().any(|step| step.starts_with('!') && step.contains(words)), "{words}: {:?}", table.steps());
+    }
+    let share = Record::find(table.state.catalog(), Kind::Share, "work").unwrap();
+    assert!(share_spec(&share, table.state.catalog()).unwrap().recycle.unwrap().former.is_some());
+}
+
+#[test]
+fn an_undo_spares_a_later_share_of_the_same_name() {
+    let mut table = Table::after(&[OFFICE, &["share set data allow=alice"]].concat());
+    let number = table.last_number();
+    table.run("share remove data").unwrap();
+    table.run("share add data path=/srv/other allow=alice").unwrap();
+    assert!(table.undo(number).unwrap_err().contains("another id"));
 }
 
 #[test]
@@ -226,7 +249,7 @@ fn an_undo_spares_later_changes() {
     let mut table = Table::after(&[OFFICE, &["share set data allow=alice comment=first"]].concat());
     let number = table.last_number();
     table.run("share set data read_only=true comment=second").unwrap();
-    assert!(table.undo(number).unwrap_err().contains("comment of share 'data' has been changed again"));
+    assert!(table.undo(number).unwrap_err().contains("comment of share 'data' has another value"));
     table.run("share set data comment=first").unwrap();
     table.undo(number).unwrap();
     assert_eq!(table.steps(), ["!gain: share 'data': every other user can read"]);

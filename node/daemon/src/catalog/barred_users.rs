@@ -1,4 +1,4 @@
-//! Closes the disconnected opens of users who are disabled, removed, or kept out of a share.
+//! Closes the disconnected opens of users who are disabled, removed, or have lost their rights.
 //!
 //! Each node ends such a user's sessions. A disconnected open has no session, and would keep other
 //! users from its file until its timeout.
@@ -11,14 +11,40 @@ use lease::{Catalog, Order, ShareId, View, case};
 use raft::Consistency;
 use rpc::proto::v1::change_catalog_request::Change;
 use smb::auth::Directory as _;
+use smb::{ShareSpec, Token};
 use tenure_catalog::{Accounts, Kind, Record, key, share_spec};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 
 use super::CatalogNode;
 
 const ORDERS_PER_CALL: usize = 256;
+/// How long the node looks at the permissions of the opens' files.
+const FILES_CHECKED_WITHIN: Duration = Duration::from_secs(5);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// The users and some shares of one version of the catalog.
+struct Rules {
+    accounts: Accounts,
+    shares: BTreeMap<ShareId, ShareSpec>,
+}
+
+impl Rules {
+    fn of(catalog: &Catalog, wanted: &BTreeSet<ShareId>) -> Rules {
+        let is_wanted = |share: &Record| share.parsed(key::ID).is_some_and(|id| wanted.contains(&ShareId::new(id)));
+        let specs = Record::all(catalog, Kind::Share).filter(is_wanted).filter_map(|share| share_spec(&share, catalog));
+        Rules { accounts: Accounts::new(catalog.clone(), None), shares: specs.map(|spec| (spec.share, spec)).collect() }
+    }
+
+    /// None for a user of the domain, whose groups only a logon shows.
+    fn share_and_user(&self, share: ShareId, user: &str) -> Option<(&ShareSpec, Token)> {
+        self.shares.get(&share).zip(self.accounts.identity(user))
+    }
+
+    fn standing(&self, share: ShareId, user: &str) -> Option<impl PartialEq + use<>> {
+        self.share_and_user(share, user).map(|(share, user)| share.standing(&user))
+    }
+}
 
 /// True if a change between these two catalogs may have barred a user.
 pub(super) fn may_bar_users(before: &Catalog, after: &Catalog) -> bool {
@@ -58,8 +84,8 @@ impl CatalogNode {
         }
     }
 
-    /// Closes the opens of users who are disabled, whom their share's lists keep out, or who have
-    /// been removed since the catalog `before`.
+    /// Closes the opens of users who are disabled, or who have lost their rights or their
+    /// accounts since the catalog `before`.
     ///
     /// If `change` was resent, `before` may already lack the user whom it removes.
     pub(super) async fn close_opens_of_barred_users(&self, before: &Catalog, change: Option<&Change>) -> Result<(), Status> {
@@ -80,17 +106,28 @@ impl CatalogNode {
             // The node's file of users may still have that name.
             None => was_user(name) && self.front().is_none_or(|front| front.users.identity(name).is_none()),
         };
-        let accounts = Accounts::new(newest.clone(), None);
-        let used: BTreeSet<u64> = kept.iter().map(|open| open.share.get()).collect();
-        let shares = Record::all(&newest, Kind::Share).filter(|share| share.parsed(key::ID).is_some_and(|id| used.contains(&id)));
-        let shares: BTreeMap<_, _> =
-            shares.filter_map(|share| share_spec(&share, &newest)).map(|spec| (spec.share, spec)).collect();
-        let is_kept_out = |share: ShareId, name: &str| {
-            shares.get(&share).zip(accounts.identity(name)).is_some_and(|(share, user)| !share.lists_admit(&user))
-        };
-        let barred =
-            kept.iter().filter(|open| open.user.as_deref().is_some_and(|name| is_barred(name) || is_kept_out(open.share, name)));
-        let barred: Vec<_> = barred.map(|open| open.id).collect();
+        let used: BTreeSet<ShareId> = kept.iter().map(|open| open.share).collect();
+        let [old, new] = [before, &newest].map(|catalog| Rules::of(catalog, &used));
+        let deadline = Instant::now() + FILES_CHECKED_WITHIN;
+        let mut barred = Vec::new();
+        for open in &kept {
+            let Some(name) = open.user.as_deref() else { continue };
+            let has_to_close = is_barred(name)
+                || match new.share_and_user(open.share, name) {
+                    Some((share, user)) if !share.lists_admit(&user) => true,
+                    Some((_, user)) if old.standing(open.share, name) != new.standing(open.share, name) => {
+                        let Some(served) = self.front().and_then(|front| front.shares.with_id(open.share.get())?.served_now())
+                        else {
+                            continue;
+                        };
+                        // A share whose storage hangs must not keep the others' opens from closing.
+                        let check = served.has_kept_open_lost_rights(user, open.file.clone(), &open.name, open.access);
+                        timeout_at(deadline, check).await.unwrap_or(false)
+                    }
+                    Some(_) | None => false,
+                };
+            barred.extend(has_to_close.then_some(open.id));
+        }
         for opens in barred.chunks(ORDERS_PER_CALL) {
             self.enter(opens.iter().copied().map(Order::CloseKept).collect()).await.map_err(Status::deadline_exceeded)?;
         }

@@ -62,6 +62,7 @@ impl CatalogNode {
             | Kind::WebLogon
             | Kind::PastChange
             | Kind::Reversal
+            | Kind::Vacated
             | Kind::SecretReversal
             | Kind::Token => false,
         }

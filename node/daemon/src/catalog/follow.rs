@@ -9,7 +9,7 @@ use futures::future::{BoxFuture, join_all};
 use lease::{Catalog, case};
 use rpc::Ready;
 use rpc::proto::v1 as pb;
-use smb::pool::{PoolAddress, interface_for};
+use smb::pool::{Pool, PoolAddress, interface_for};
 use smb::{ShareSource, ShareSpec};
 use tenure_catalog::{Accounts, Kind, Record, address_of, key, quoted, server_rules, share_spec};
 use tenure_common::catalog_files;
@@ -110,9 +110,21 @@ impl CatalogNode {
             (!warnings.is_empty()).then(|| format!("serves share {name}, but {}", warnings.join("; ")))
         });
         let problems = join_all(problem).await.into_iter().flatten();
+        Ok(pb::AwaitCatalogResponse { problems: problems.chain(self.address_problems(&front.pool).await).collect() })
+    }
+
+    /// One sentence for each address that the newest change has written, and that the node cannot
+    /// take.
+    async fn address_problems(&self, pool: &Pool) -> Vec<String> {
+        let new = self.new_addresses.lock().clone();
+        if new.is_empty() {
+            return Vec::new();
+        }
         // A slower probe shows its result in the status.
-        timeout(ADDRESSES_WITHIN, front.pool.probed()).await.ok();
-        Ok(pb::AwaitCatalogResponse { problems: problems.chain(front.pool.conflicts()).collect() })
+        timeout(ADDRESSES_WITHIN, pool.probed()).await.ok();
+        let problem =
+            |address: &PoolAddress| Some(format!("does not take the address {}: {}", address.ip, pool.obstacle_to(address)?));
+        tokio::task::block_in_place(|| new.iter().filter_map(problem).collect())
     }
 
     pub(crate) async fn follow_applied(&self) {
@@ -126,6 +138,10 @@ impl CatalogNode {
         if followed.as_ref().is_some_and(|followed| followed.version() == catalog.version()) {
             return;
         }
+        let record_of = |catalog: &Catalog, address: &PoolAddress| Record::find(catalog, Kind::Address, &address.ip.to_string());
+        let is_written =
+            |address: &&PoolAddress| followed.as_ref().is_some_and(|old| record_of(old, address) != record_of(&catalog, address));
+        *self.new_addresses.lock() = front.pool.addresses().iter().filter(is_written).cloned().collect();
         let is_new = |kind: Kind| followed.as_ref().is_none_or(|followed| catalog.may_differ(followed, kind as u8));
         let domain = tokio::task::block_in_place(|| {
             if imported && let Err(error) = catalog_files::note_files_imported(&self.config.data) {

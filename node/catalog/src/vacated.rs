@@ -1,0 +1,48 @@
+//! Remembers the keys of a share that is removed or gets another path.
+//!
+//! Its files stay. So the next share with that path continues it, and the plan compares the two.
+//! A rename could otherwise open files or empty recycle bins without a word.
+
+use super::{Draft, Kind, Record, key};
+
+/// The folders that the catalog remembers.
+const VACATED_MAX: usize = 2048;
+
+impl Draft {
+    /// Notes the folders that shares leave in this change. `now` is in seconds since 1970.
+    pub(super) fn note_vacated_folders(&mut self, now: u64) {
+        let leaving = self.changed().filter_map(|(before, after)| {
+            before.filter(|before| {
+                before.kind == Kind::Share && after.is_none_or(|after| after.text(key::PATH) != before.text(key::PATH))
+            })
+        });
+        let leaving: Vec<Record> = leaving.collect();
+        if leaving.is_empty() {
+            return;
+        }
+        for mut share in leaving {
+            let Some(path) = share.parsed(key::PATH) else { continue };
+            let name = std::mem::replace(&mut share.name, path);
+            share.kind = Kind::Vacated;
+            self.put(share.with("name", name).with("time", now));
+        }
+        let mut all = self.all(Kind::Vacated);
+        all.sort_by_key(|folder| std::cmp::Reverse(folder.parsed::<u64>("time")));
+        for oldest in all.iter().skip(VACATED_MAX) {
+            self.delete(Kind::Vacated, &oldest.name);
+        }
+    }
+
+    /// The last share that has left the path which this share gets in this change.
+    pub(super) fn predecessor(&self, share: &Record) -> Option<Record> {
+        let path = share.text(key::PATH)?;
+        if Record::find(&self.base, Kind::Share, &share.name).is_some_and(|before| before.text(key::PATH) == Some(path)) {
+            return None;
+        }
+        // The catalog finds a record in any case, but paths differ by case.
+        let mut former = self.get(Kind::Vacated, path).filter(|folder| folder.name == path)?;
+        former.name = former.parsed("name")?;
+        former.kind = Kind::Share;
+        Some(former)
+    }
+}
