@@ -1,10 +1,11 @@
 //! Closes the opens and locks of users whom a change of the catalog has left without the rights.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use files::{Share, Standing};
 use identity::Token;
+use lease::OpenId;
 
 use crate::client::Client;
 use crate::credential::Credential;
@@ -15,7 +16,7 @@ use crate::state::{Part, WRITE};
 #[derive(Debug, Clone)]
 pub(crate) struct OpenUser {
     pub(crate) credential: Arc<Credential>,
-    /// The user's standing when the open was granted.
+    /// The user's standing when the open was granted, or last checked.
     pub(crate) standing: Standing,
 }
 
@@ -36,18 +37,22 @@ impl Life {
     pub(crate) async fn close_opens_without_rights(&self, client: &Client) {
         let mut users: Vec<PresentUser> = Vec::new();
         let mut lost = BTreeSet::new();
+        let mut checked = BTreeMap::new();
         for (part, has_locked) in parts_of(client) {
             let Some(user) = &part.user else { continue };
             if !users.iter().any(|known| known.is_of(&part, user)) {
                 users.extend(self.present_user(client, part.share, &user.credential).await);
             }
-            if let Some(present) = users.iter().find(|known| known.is_of(&part, user))
-                && has_lost_rights(&part, has_locked, user, present).await
-            {
+            let Some(present) = users.iter().find(|known| known.is_of(&part, user)) else { continue };
+            let standing = present.share.config().standing(&present.token);
+            if has_lost_rights(&part, has_locked, user, present).await {
                 tracing::info!(user = user.credential.name(), address = %client.address(), open = %part.id, "an NFS open is closed, because its user has lost the rights to it");
                 lost.insert(part.id);
+            } else if standing != user.standing && part.open.as_ref().is_some_and(|open| open.share.is_current()) {
+                checked.insert(part.id, standing);
             }
         }
+        renew_standings(client, &checked);
         self.revoke(client, |part| lost.contains(&part.id)).await;
     }
 
@@ -57,6 +62,14 @@ impl Life {
         let share = self.view_for(&self.service.shares.with_id(share)?.served_now()?, credential)?;
         let token = credential.token_on(&share, client.address()).await.ok()?;
         Some(PresentUser { credential: Arc::clone(credential), share, token })
+    }
+}
+
+fn renew_standings(client: &Client, checked: &BTreeMap<OpenId, Standing>) {
+    for part in client.states.lock().opens.values_mut().flat_map(|state| &mut state.parts) {
+        if let (Some(user), Some(standing)) = (&mut part.user, checked.get(&part.id)) {
+            user.standing = *standing;
+        }
     }
 }
 
@@ -73,8 +86,8 @@ fn parts_of(client: &Client) -> Vec<(Part, bool)> {
 
 async fn has_lost_rights(part: &Part, has_locked: bool, user: &OpenUser, present: &PresentUser) -> bool {
     let config = present.share.config();
-    let blocks_others_in_vain = has_locked && part.access & WRITE != 0 && config.is_read_only_for(&present.token);
-    if !config.lists_admit(&present.token) || blocks_others_in_vain {
+    let has_lock_but_may_not_write = has_locked && part.access & WRITE != 0 && config.is_read_only_for(&present.token);
+    if !config.lists_admit(&present.token) || has_lock_but_may_not_write {
         return true;
     }
     match &part.open {

@@ -139,6 +139,12 @@ impl Tree {
         }
     }
 
+    /// Has the opens checked again if a review has come between the start of a CREATE, when the
+    /// user had this standing, and its end. That review has not seen the new open.
+    pub(crate) fn note_open_since(&self, standing: Option<files::Standing>) {
+        self.standing.lock().take_if(|present| Some(*present) != standing);
+    }
+
     /// The share as opens with the POSIX extensions see it.
     pub(crate) fn posix_share(&self, accounts: Accounts<'_>) -> Result<&Arc<Share>, NtStatus> {
         let share = self.share()?;
@@ -207,7 +213,7 @@ impl Session {
         token.with_logon().nth(1).map_or_else(|| Arc::clone(&token), |user| Arc::new(user.clone()))
     }
 
-    /// The client has logged on again. What is open stays as it was granted.
+    /// The client has logged on again. Its opens stay, as long as its user has the rights to them.
     pub(crate) fn set_token(&self, token: Token) {
         *self.token.lock() = Arc::new(token);
     }

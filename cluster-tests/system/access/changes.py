@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pty
+import stat
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -211,12 +212,16 @@ def mode_and_owner(nfs: Nfs, path: str) -> tuple[int, int]:
 
 def check_special_files_have_owners_with_windows_permissions() -> None:
     for user in (AS_ROOT, AS_USER):
-        with serving("permissions=windows", user=user) as _:
+        with serving("permissions=windows", user=user) as (_, top):
             alice, bob = (Nfs(uid) for uid in UIDS.values())
             alice.make_folder("data", "own")
             alice.on("data/own", CREATE, words(SYMLINK), opaque("target"), opaque("link"), words(0, 0))
             alice.on("data/own", CREATE, words(PIPE), opaque("pipe"), with_mode(0o600))
             equal([mode_and_owner(bob, f"data/own/{name}") for name in ("link", "pipe")], [(0o777, 1001), (0o600 if user == AS_ROOT else 0o777, 1001)])
+            os.mknod(device := top / "device", stat.S_IFCHR | 0o600, os.makedev(1, 3))
+            bob.chmod("data/device", 0o666)
+            bob.chmod("data/own/pipe", 0o666)
+            equal({path.stat().st_mode & 0o777 for path in (device, top / "own/pipe")}, {0o600})
             smb = Smb("alice", "data")
             with smb.opened("own", MAY_SET_LIST) as folder:
                 # bob may list the folder, and add files to it.

@@ -106,7 +106,7 @@ impl Pool {
         let pool = Arc::clone(self);
         tokio::task::spawn_blocking(move || {
             let is_taken = is_taken(ip, &link).unwrap_or_else(|error| {
-                tracing::warn!(%ip, %error, "the node cannot ask whether another machine has an address of the pool, and takes it for free");
+                tracing::warn!(%ip, %error, "the node cannot ask whether another machine has an address of the pool, so it assumes that none has");
                 false
             });
             pool.verdicts.send_modify(|verdicts| {

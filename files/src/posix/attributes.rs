@@ -139,13 +139,7 @@ impl Inode {
         self.run(caller, Cost::Short, move |inode, token| inode.check_setting(token, new)).await?;
         if let Entry::Special(link) = &self.entry {
             let (volume, changed) = (self.share.volume.clone(), Arc::clone(link));
-            let mut change = storage::UnixChange::default();
-            if self.share.keeps_special_owners() {
-                // The setuid, setgid and sticky bits mean nothing on a special file.
-                change.mode = new.mode.map(|mode| mode & 0o777);
-                change.uid = new.uid;
-                change.gid = new.gid;
-            }
+            let change = self.share.change_on_host(&caller.token, link, new.owners())?;
             return self.change_in_folder(caller, link.parent, move || volume.change_special(&changed, &change, new.times())).await;
         }
         let open = self.foreign(caller, AccessMask::WRITE_ATTRIBUTES)?;
@@ -165,9 +159,7 @@ impl Inode {
             Entry::File(_) if allowed.is_empty() && is_owner.is_some() => return Err(FileError::AccessDenied.into()),
             Entry::File(handle) => self.share.check_owner_change(token, handle, allowed, new.owners())?,
             Entry::Special(link) if is_owner.is_some() => self.share.check_unix_change(token, link.owners, new.owners())?,
-            Entry::Special(link) => {
-                return self.check_removable(token).and_then(|()| self.share.check_special_owner(token, link, new.owners()));
-            }
+            Entry::Special(_) => return self.check_removable(token),
         }
         let times = || [new.accessed, new.written].into_iter().flatten();
         match is_owner {

@@ -1,17 +1,17 @@
 //! The owners of special files, and the rights to them.
 //!
 //! A special file can store no ACL. With Windows permissions it has the ACL that its folder hands
-//! down. It also has an owner and a mode on the host, if the node may give files away.
+//! down. It also has an owner and a mode on the host, if the node may change a file's owner.
 
 use identity::Token;
 use identity::unix::{NOBODY, UnixId};
-use storage::{Kind, Special, SpecialKind, UnixRights};
+use storage::{Kind, Special, SpecialKind, UnixChange, UnixRights};
 
 use super::model::{READ, WRITE};
 use super::{Descriptor, OwnerChange, file};
 use crate::error::{Error, Result};
 use crate::share::Share;
-use crate::shares::may_give_files_away;
+use crate::shares::may_chown;
 use crate::terms::AccessMask;
 
 fn rights_on_host(special: &Special) -> UnixRights {
@@ -21,7 +21,7 @@ fn rights_on_host(special: &Special) -> UnixRights {
 impl Share {
     /// True if special files get their creators as owners on the host.
     pub(crate) fn keeps_special_owners(&self) -> bool {
-        self.volume.is_unix() || may_give_files_away() && !self.volume.mount().ignores_owners()
+        self.volume.is_unix() || may_chown() && !self.volume.mount().ignores_owners()
     }
 
     /// True if the owner and the mode on the host count. With Windows permissions they do not for a
@@ -92,6 +92,9 @@ impl Share {
         let could_delete = allowed.intersects(AccessMask::DELETE | AccessMask::WRITE_DAC)
             || file::allowed_in(&config, token, &special.above).contains(AccessMask::WRITE_DAC);
         allowed.set(AccessMask::DELETE, could_delete && self.may_add(token, &special.above, Kind::File)?);
+        if allowed.contains(AccessMask::DELETE) {
+            allowed.insert(AccessMask::READ_ATTRIBUTES);
+        }
         if self.has_own_owner(special) && special.kind != SpecialKind::Symlink {
             // The data of a pipe or socket never passes through the server, so only its mode
             // protects that.
@@ -104,10 +107,25 @@ impl Share {
         Ok(allowed)
     }
 
-    /// With Windows permissions: fails if a change gives a special file to another user.
-    pub(crate) fn check_special_owner(&self, token: &Token, special: &Special, change: OwnerChange) -> Result<()> {
-        let new_owner = change.uid.filter(|uid| *uid != self.owners_and_mode_of_special(special).0);
-        let may_assign = new_owner.is_none_or(|uid| token.may_assign(&self.sid_for(UnixId::User(uid))));
-        if may_assign || !self.keeps_special_owners() { Ok(()) } else { Err(Error::NotPrivileged) }
+    /// The part of a user's change of a special file that the host gets.
+    ///
+    /// With Windows permissions, any user who may delete the file may ask for a change. Only root
+    /// and the owner reach the host with it, and never for a device.
+    pub(crate) fn change_on_host(&self, token: &Token, special: &Special, change: OwnerChange) -> Result<UnixChange> {
+        // The setuid, setgid and sticky bits mean nothing on a special file.
+        let mode = change.mode.map(|mode| mode & 0o777);
+        let on_host = UnixChange { uid: change.uid, gid: change.gid, mode, ..UnixChange::default() };
+        if self.volume.is_unix() {
+            return Ok(on_host);
+        }
+        let (uid, gid) = special.owners;
+        let is_device = matches!(special.kind, SpecialKind::Character(..) | SpecialKind::Block(..));
+        let is_root = self.is_trusted_root(token);
+        if is_device || !self.keeps_special_owners() || !(is_root || token.uid() == Some(uid)) {
+            return Ok(UnixChange::default());
+        }
+        let stays_own =
+            change.uid.is_none_or(|new| new == uid) && change.gid.is_none_or(|new| new == gid || token.gids().contains(&new));
+        if is_root || stays_own { Ok(on_host) } else { Err(Error::NotPrivileged) }
     }
 }

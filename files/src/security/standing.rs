@@ -57,7 +57,7 @@ impl Share {
             // A user who may change the permissions could get any right back.
             Ok(rights) => !rights.contains(needed) && !rights.contains(AccessMask::WRITE_DAC),
             Err(storage::Error::AccessDenied) => true,
-            // No other user can reach a deleted file.
+            // The open of a deleted file stays, because it blocks nobody.
             Err(storage::Error::NotFound | storage::Error::PathNotFound) => false,
             Err(error) => {
                 tracing::warn!(%path, %error, "cannot check an open after its user's rights have changed, so it stays");

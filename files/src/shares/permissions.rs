@@ -59,9 +59,9 @@ fn ignored(share: &ShareSpec, within: Duration) -> storage::Result<Option<String
     )))
 }
 
-/// True if this process can give a file to another user, and still change it. FUSE daemons look at
+/// True if this process can change a file's owner, and still change that file. FUSE daemons look at
 /// the uid, and not at capabilities.
-pub(crate) fn may_give_files_away() -> bool {
+pub(crate) fn may_chown() -> bool {
     static MAY: LazyLock<bool> = LazyLock::new(|| {
         let needed = CapabilitySet::CHOWN | CapabilitySet::DAC_OVERRIDE | CapabilitySet::FOWNER | CapabilitySet::FSETID;
         rustix::process::geteuid().is_root() && rustix::thread::capabilities(None).is_ok_and(|own| own.effective.contains(needed))
@@ -71,7 +71,7 @@ pub(crate) fn may_give_files_away() -> bool {
 
 /// Says why this process cannot serve a share with Unix permissions.
 fn lacking_privilege() -> Option<String> {
-    (!may_give_files_away()).then(|| {
+    (!may_chown()).then(|| {
         "permissions = \"unix\" needs a node that runs as root with CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER and CAP_FSETID: copy \
          /usr/share/tenure/unix-permissions.conf to /etc/systemd/system/tenure.service.d"
             .to_owned()

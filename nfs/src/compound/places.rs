@@ -6,7 +6,7 @@ use std::time::Instant;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use files::posix::{FileType, Inode, InodeAttributes, SpecialKind};
-use files::{AccessMask, Attributes, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Stat};
+use files::{AccessMask, Attributes, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Standing, Stat};
 use identity::Token;
 use lease::{FileId, FileKey};
 
@@ -36,13 +36,15 @@ pub(super) struct Export {
     pub(super) share: Arc<Share>,
     pub(super) token: Arc<Token>,
     pub(super) credential: Arc<Credential>,
+    /// The user's standing when the request has entered the share.
+    pub(super) standing: Standing,
     /// A machine gives up a user's state, and can do nothing else through this export.
     pub(super) is_for_cleanup: bool,
 }
 
 impl Export {
     pub(super) fn user(&self) -> OpenUser {
-        OpenUser { credential: Arc::clone(&self.credential), standing: self.share.config().standing(&self.token) }
+        OpenUser { credential: Arc::clone(&self.credential), standing: self.standing }
     }
 
     /// False if the share's `allow` and `deny` refuse the user this operation.
@@ -135,7 +137,8 @@ impl Compound {
         if let Some(user) = credential.user().filter(|_| self.meets_level(share.config().nfs_security)) {
             share.prepare_home(&self.life.service, user, &token).await?;
         }
-        Ok(Export { share, token, credential, is_for_cleanup: false })
+        let standing = share.config().standing(&token);
+        Ok(Export { share, token, credential, standing, is_for_cleanup: false })
     }
 
     /// The keys of an exported share.

@@ -26,6 +26,11 @@ impl Draft {
                 if !named.contains_key(&place) {
                     users.insert(place, self.get(Kind::User, name).ok_or_else(|| Refusal::Conflict(unknown()))?);
                 }
+                let is_member = || users[&place].list("groups").iter().any(|own| case::fold(own) == groups[number]);
+                if *how == How::Take && !is_member() {
+                    let slip = format!("members does not have {}, so members-= leaves it as it is", quoted(name));
+                    self.note_slip(&Record::new(Kind::Group, group), &slip);
+                }
                 named.entry(place).or_default().push(number);
             }
         }

@@ -9,6 +9,8 @@ mod keys;
 mod lists;
 mod overlaps;
 
+use std::collections::BTreeMap;
+
 use rpc::proto::v1 as pb;
 use sha2::{Digest as _, Sha256};
 
@@ -17,7 +19,7 @@ use super::{Draft, Kind, Record, key};
 /// The steps that one answer has.
 const STEPS_MAX: usize = 1000;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Effect {
     Gain,
     Loss,
@@ -37,15 +39,24 @@ impl Effect {
     }
 }
 
-/// The consequences of a change. A *risk* exposes files or deletes data, so a person has to agree
-/// to it.
+/// The consequences of a change. A *risk* exposes files, deletes data or looks like a slip, so a
+/// person has to agree to it.
 #[derive(Debug, Default)]
 pub struct Plan {
-    risks: Vec<pb::PlanStep>,
-    others: Vec<pb::PlanStep>,
-    count: u64,
+    steps: Vec<Ranked>,
+    /// The number of steps by their effect, and by whether they are risks.
+    counts: BTreeMap<(Effect, bool), usize>,
     /// The hash of all risks, also of those beyond [`STEPS_MAX`].
     risks_hash: Sha256,
+}
+
+#[derive(Debug)]
+struct Ranked {
+    step: pb::PlanStep,
+    /// The step's place in the whole plan.
+    place: usize,
+    /// The step's place among those with the same effect.
+    rank: usize,
 }
 
 impl Plan {
@@ -54,7 +65,10 @@ impl Plan {
         for slip in &draft.slips {
             plan.risk(Effect::Caution, slip.clone());
         }
-        for (before, after) in draft.changed() {
+        let mut changed: Vec<_> = draft.changed().collect();
+        // The shares come first, so a cut plan still has their steps.
+        changed.sort_by_cached_key(|(before, after)| after.or(before.as_ref()).map(|record| (record.kind, record.name.clone())));
+        for (before, after) in changed {
             plan.add_record(before.as_ref(), after, draft);
         }
         lists::add_steps(&mut plan, draft);
@@ -96,30 +110,37 @@ impl Plan {
     }
 
     fn add(&mut self, effect: Effect, is_risk: bool, text: String) {
-        self.count += 1;
         if is_risk {
             self.risks_hash.update(&text);
         }
-        let steps = if is_risk { &mut self.risks } else { &mut self.others };
-        if steps.len() < STEPS_MAX {
-            steps.push(pb::PlanStep { effect: effect.name().to_owned(), text, is_risk });
+        let count = self.counts.entry((effect, is_risk)).or_default();
+        if *count < STEPS_MAX {
+            let step = pb::PlanStep { effect: effect.name().to_owned(), text, is_risk };
+            self.steps.push(Ranked { step, place: self.steps.len(), rank: *count });
         }
+        *count += 1;
     }
 
-    /// The first steps, with the risks ahead of the others.
+    /// The steps, with the risks ahead of the others. A long plan is cut to the first steps of each
+    /// effect, so that a thousand removed users do not hide one opened share.
     pub fn steps(&self) -> Vec<pb::PlanStep> {
-        self.risks.iter().chain(&self.others).take(STEPS_MAX).cloned().collect()
+        let mut shown: Vec<&Ranked> = self.steps.iter().collect();
+        shown.sort_by_key(|ranked| (!ranked.step.is_risk, ranked.rank));
+        shown.truncate(STEPS_MAX);
+        shown.sort_by_key(|ranked| (!ranked.step.is_risk, ranked.place));
+        shown.into_iter().map(|ranked| ranked.step.clone()).collect()
     }
 
     /// The number of all steps.
     pub fn count(&self) -> u64 {
-        self.count
+        self.counts.values().sum::<usize>() as u64
     }
 
     /// A number that stands for exactly these risks, and is never 0. None without any risk.
     pub fn consent(&self) -> Option<u64> {
         let hash = self.risks_hash.clone().finalize();
-        (!self.risks.is_empty()).then(|| u64::from_le_bytes(*hash.first_chunk().expect("SHA-256 has 32 bytes")) | 1)
+        let has_risk = self.counts.keys().any(|(_, is_risk)| *is_risk);
+        has_risk.then(|| u64::from_le_bytes(*hash.first_chunk().expect("SHA-256 has 32 bytes")) | 1)
     }
 }
 

@@ -9,11 +9,11 @@ use super::{Draft, Kind, Period, Record, Schedule, key, values};
 
 const GRACE: Duration = Duration::from_secs(24 * 3600);
 /// The keys of the former retentions.
-pub(super) const FORMER_RETENTIONS: [&str; 2] = [Kept::Bins.former_key(), Kept::Snapshots.former_key()];
+pub(super) const FORMER_RETENTIONS: [&str; 2] = [Retained::Bins.former_key(), Retained::Snapshots.former_key()];
 
 /// The things that a share keeps for a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kept {
+pub(super) enum Retained {
     Bins,
     Snapshots,
 }
@@ -48,22 +48,22 @@ pub(super) fn grace_of(share: &Record) -> Duration {
     share.parsed(key::RETENTION_GRACE).map_or(GRACE, |Period(time)| time)
 }
 
-impl Kept {
+impl Retained {
     const fn former_key(self) -> &'static str {
         match self {
-            Kept::Bins => "former_recycle",
-            Kept::Snapshots => "former_schedule",
+            Retained::Bins => "former_recycle",
+            Retained::Snapshots => "former_schedule",
         }
     }
 
     /// The retention that the share's keys give. None if the share has no bins or no schedule.
     pub(super) fn retention(self, share: &Record) -> Option<Retention> {
         match self {
-            Kept::Bins => {
+            Retained::Bins => {
                 let age = values::age_of(share.text(key::RECYCLE)?);
                 Some(Retention { seconds: age.map_or(u64::MAX, |age| age.as_secs()), count: 0 })
             }
-            Kept::Snapshots => {
+            Retained::Snapshots => {
                 let Schedule { every, keep } = Schedule::of(share)?;
                 Some(Retention { seconds: every.as_secs() * keep as u64, count: keep as u64 })
             }
@@ -81,10 +81,15 @@ impl Kept {
         self.former(share).filter(|former| former.until.is_none_or(|until| now < until)).map(|former| former.retention)
     }
 
+    fn has_grace(self, share: &Record) -> bool {
+        self.former(share).is_some_and(|former| former.until.is_some())
+    }
+
     /// True if a change has begun a grace, or has cut a running one short.
     pub(super) fn deletes_sooner(self, before: &Record, after: &Record) -> bool {
-        let has_grace = self.former(after).is_some_and(|former| former.until.is_some());
-        has_grace && (self.retention(before) != self.retention(after) || grace_of(after) < grace_of(before))
+        let key = self.former_key();
+        let differs = self.retention(before) != self.retention(after) || before.list(key) != after.list(key);
+        self.has_grace(after) && (differs || grace_of(after) < grace_of(before))
     }
 
     /// Stores the longest retention under which `earlier` shares have kept the bins or snapshots.
@@ -107,22 +112,49 @@ impl Draft {
         self.note_vacated_folders(now);
         for mut share in self.written(Kind::Share).cloned().collect::<Vec<_>>() {
             let before = Record::find(&self.base, Kind::Share, &share.name);
-            for kept in [Kept::Bins, Kept::Snapshots] {
-                // A schedule removes only the snapshots with its own share's id.
-                let predecessor = if kept == Kept::Bins { self.predecessor(&share) } else { None };
-                let is_changed = before.as_ref().is_some_and(|before| kept.retention(before) != kept.retention(&share));
+            let predecessor = self.predecessor(&share);
+            // A schedule removes only the snapshots with its own share's id.
+            let with_same_id = predecessor.as_ref().filter(|former| former.text(key::ID) == share.text(key::ID));
+            for (retained, predecessor) in [(Retained::Bins, predecessor.as_ref()), (Retained::Snapshots, with_same_id)] {
+                let is_changed = before.as_ref().is_some_and(|before| retained.retention(before) != retained.retention(&share));
                 if is_changed || predecessor.is_some() {
-                    kept.note_former(&before.iter().chain(&predecessor).collect::<Vec<_>>(), &mut share, now);
+                    retained.note_former(&before.iter().chain(predecessor).collect::<Vec<_>>(), &mut share, now);
                 }
             }
             self.put(share);
         }
+        self.delay_in_common_bins(now);
+    }
+
+    /// Of several shares with one folder, the longest age counts. So the others' bins get a shorter
+    /// one if a share gives its bins up.
+    fn delay_in_common_bins(&mut self, now: u64) {
+        let gives_up = |(before, after): (Option<Record>, Option<&Record>)| {
+            let before = before.filter(|before| before.kind == Kind::Share && before.text(key::RECYCLE).is_some())?;
+            let keeps_bins =
+                after.is_some_and(|after| after.text(key::RECYCLE).is_some() && after.text(key::PATH) == before.text(key::PATH));
+            (!keeps_bins).then_some(before)
+        };
+        for leaving in self.changed().filter_map(gives_up).collect::<Vec<_>>() {
+            let Some(path) = leaving.text(key::PATH) else { continue };
+            for mut other in self.all_with(Kind::Share, path) {
+                if other.text(key::PATH) == Some(path) && other.text(key::RECYCLE).is_some() {
+                    Retained::Bins.note_former(&[&leaving, &other.clone()], &mut other, now);
+                    self.put(other);
+                }
+            }
+        }
+    }
+
+    /// True if the change writes a share whose former retention may still count.
+    pub fn has_grace(&self) -> bool {
+        self.written(Kind::Share).any(|share| Retained::Bins.has_grace(share) || Retained::Snapshots.has_grace(share))
     }
 }
 
 /// The former age of a share's bins, and the time until which it counts.
 pub(super) fn former_age(share: &Record) -> Option<(Option<Duration>, SystemTime)> {
-    let Former { retention, until } = Kept::Bins.former(share)?;
+    let Former { retention, until } = Retained::Bins.former(share)?;
     let age = (retention.seconds < u64::MAX).then(|| Duration::from_secs(retention.seconds));
     Some((age, UNIX_EPOCH.checked_add(Duration::from_secs(until?))?))
 }
@@ -130,7 +162,7 @@ pub(super) fn former_age(share: &Record) -> Option<(Option<Duration>, SystemTime
 /// The number of a share's scheduled snapshots that stay at this time. None without a schedule.
 pub fn snapshots_to_keep(share: &Record, now: u64) -> Option<usize> {
     let Schedule { every, keep } = Schedule::of(share)?;
-    let former = Kept::Snapshots.still_held(share, now).unwrap_or_default();
+    let former = Retained::Snapshots.still_held(share, now).unwrap_or_default();
     // With a shorter interval, it takes more snapshots to reach as far back as before.
     let held = former.count.max(former.seconds.div_ceil(every.as_secs().max(1)));
     Some(keep.max(usize::try_from(held).unwrap_or(usize::MAX)))

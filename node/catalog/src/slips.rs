@@ -43,7 +43,7 @@ fn overrides(setting: &Setting, earlier: &[Setting]) -> Option<String> {
 }
 
 fn takes_nothing(record: &Record, Setting { key, how, values, .. }: &Setting) -> Option<String> {
-    // The users store their groups, so a group's record has no members.
+    // The users store their groups, so `set_members` checks the members.
     if *how != How::Take || *key == "members" {
         return None;
     }

@@ -123,7 +123,9 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
     let is_text = |bytes_max: usize| text.len() <= bytes_max && !text.contains(char::is_control);
     match of_type {
         Type::Flag(_) => flag(key, text).map_err(wrong),
-        Type::Age | Type::Interval if could_mean_months(text) => Err(wrong("minutes as in 90m, and a month as 30d")),
+        Type::Age | Type::Interval if could_mean_months(text) => {
+            Err(wrong("minutes as in 90m, and a month as 31d, because M could mean both"))
+        }
         Type::Age => age(text).ok_or_else(|| wrong("a time from 1s to 3650d, such as 30d, or forever, or false")),
         Type::Attribute => attribute(text).ok_or_else(|| wrong("a name that begins with user. or security., such as user.NTACL")),
         Type::Id => number(text, 1..=i64::MAX).ok_or_else(|| wrong("a number from 1 on")),

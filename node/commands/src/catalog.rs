@@ -18,7 +18,7 @@ use tenure_sdk::Admin;
 use super::consent;
 use super::remote::{Remote, cluster};
 
-pub(crate) use tenure_common::catalog_client::{CHANGE_WITHIN, Changed, Manner, Wish, fulfil, make_change};
+pub(crate) use tenure_common::catalog_client::{CHANGE_WITHIN, Changed, Edit, Manner, make_change, submit};
 
 /// The options of every command that changes the catalog.
 #[derive(Debug, Args)]
@@ -26,7 +26,7 @@ pub struct Changing {
     /// Check the change and show its plan, but change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Do not ask before a change that exposes files or deletes data; without a terminal the command never asks
+    /// Do not ask before a change that exposes files, deletes data or looks like a slip; without a terminal the command never asks
     #[arg(long, short)]
     pub(crate) yes: bool,
     /// Standard input has the change, so an answer has to come from the terminal itself.
@@ -103,7 +103,7 @@ pub(crate) fn setting(text: &str) -> Result<CatalogSetting, String> {
 /// Makes a change. With `has_secret` it refuses plain text over the network before it sends anything.
 pub(crate) async fn change(change: Change, how: &Changing, has_secret: bool) -> Result<Changed, Failure> {
     let cluster = if has_secret { cluster_for_secrets(&how.remote) } else { cluster(&how.remote) };
-    fulfil(&cluster?, Wish::Change(change), how.manner()).await
+    submit(&cluster?, Edit::Change(change), how.manner()).await
 }
 
 /// The cluster, unless the way to it is plain text over the network.

@@ -8,7 +8,7 @@ use serde::Serialize;
 use tenure_common::exit::Failure;
 use tenure_common::output::{Report, clock, count, print, printable};
 
-use super::catalog::{Changing, Wish, fulfil};
+use super::catalog::{Changing, Edit, submit};
 use super::remote::{Remote, cluster};
 
 /// The subcommands of `tenure change`.
@@ -102,7 +102,7 @@ pub(crate) async fn run(verb: &Change) -> Result<(), Failure> {
             print(&Listed { changes: newest.rev().map(Past::from).collect() }, remote.output)
         }
         Change::Undo(ChangeUndo { number, how }) => {
-            let changed = fulfil(&cluster(&how.remote)?, Wish::Undo(number.get()), how.manner()).await?;
+            let changed = submit(&cluster(&how.remote)?, Edit::Undo(number.get()), how.manner()).await?;
             print(&changed, how.remote.output)?;
             changed.end()
         }

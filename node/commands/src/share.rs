@@ -15,7 +15,7 @@ use tenure_common::output::print;
 use tenure_common::status::unfenced;
 
 use self::avahi::ShareAvahi;
-use super::catalog::{RecordAdd, RecordChange, RecordOne, RecordSet, Wish, fulfil, record, records, remove, set, setting};
+use super::catalog::{Edit, RecordAdd, RecordChange, RecordOne, RecordSet, record, records, remove, set, setting, submit};
 use super::remote::{Remote, cluster};
 
 /// How long a node may take to read from a share's storage. The node's own limit is shorter.
@@ -83,7 +83,7 @@ pub(crate) async fn run(verb: Share) -> Result<(), Failure> {
                 ));
             }
             let (cluster, share) = (cluster(&named.how.remote)?, record(Kind::Share, &named.name, settings));
-            let mut changed = fulfil(&cluster, Wish::Change(Change::Add(share)), named.how.manner()).await?;
+            let mut changed = submit(&cluster, Edit::Change(Change::Add(share)), named.how.manner()).await?;
             if !changed.dry_run {
                 unfenced::warn(&cluster, &named.name, &mut changed.warnings).await;
             }

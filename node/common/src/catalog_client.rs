@@ -130,7 +130,7 @@ impl Changed {
 
 /// What an operator wants of the catalog.
 #[derive(Debug, Clone)]
-pub enum Wish {
+pub enum Edit {
     Change(Change),
     /// Takes back the change with this number.
     Undo(u64),
@@ -148,15 +148,15 @@ pub enum Manner {
 
 /// Makes a change without asking anybody.
 pub async fn make_change(cluster: &Admin, change: Change, dry_run: bool) -> Result<Changed, Failure> {
-    fulfil(cluster, Wish::Change(change), if dry_run { Manner::DryRun } else { Manner::AtOnce }).await
+    submit(cluster, Edit::Change(change), if dry_run { Manner::DryRun } else { Manner::AtOnce }).await
 }
 
 /// Makes a change through any node. It is repeated under one id, so the loss of a node or of the leader does not make it twice.
-pub async fn fulfil(cluster: &Admin, wish: Wish, manner: Manner) -> Result<Changed, Failure> {
+pub async fn submit(cluster: &Admin, edit: Edit, manner: Manner) -> Result<Changed, Failure> {
     let dry_run = matches!(manner, Manner::DryRun);
-    let (change, undo) = match wish {
-        Wish::Change(change) => (Some(change), 0),
-        Wish::Undo(number) => (None, number),
+    let (change, undo) = match edit {
+        Edit::Change(change) => (Some(change), 0),
+        Edit::Undo(number) => (None, number),
     };
     let change = Some(pb::ChangeCatalogRequest { id: rand::random_range(1..=u64::MAX), dry_run, change });
     let mut request = pb::ChangeWithPlanRequest { change, undo, asks_first: matches!(manner, Manner::AskingFirst(_)), consent: 0 };
@@ -184,16 +184,17 @@ fn is_of_older_node(refusal: &str) -> bool {
     refusal.contains("who may not call") || refusal.contains("does not know this call")
 }
 
-/// Makes a change through a node that has no plans. A person is then asked only about removals.
+/// Makes a change through a node that has no plans. A person is asked about any change then.
 async fn change_without_plan(cluster: &Admin, request: pb::ChangeCatalogRequest, manner: Manner) -> Result<Changed, Failure> {
     let patient = &cluster.clone().within(CHANGE_WITHIN);
     let send = |request: pb::ChangeCatalogRequest| async move {
-        let outcome = cluster.repeating(|endpoint| patient.change_catalog(endpoint, request.clone())).await?;
+        let mut outcome = cluster.repeating(|endpoint| patient.change_catalog(endpoint, request.clone())).await?;
+        outcome.warnings.push("the node runs an older version, so this change has no plan, and cannot be undone".to_owned());
         Ok::<_, Failure>(Changed::of(pb::ChangeWithPlanResponse { outcome: Some(outcome), ..Default::default() }, request.dry_run))
     };
     if let Manner::AskingFirst(ask) = manner {
         let trial = send(pb::ChangeCatalogRequest { dry_run: true, ..request.clone() }).await?;
-        if trial.differences.iter().any(|difference| difference.change == "removed") {
+        if trial.differences_count > 0 {
             ask(&trial.described())?;
         }
     }

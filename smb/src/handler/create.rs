@@ -86,6 +86,7 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         }
         None => None,
     };
+    let standing = *tree.standing.lock();
     let may_be_replayed_overwrite = request.contexts.durable_v2.is_some()
         && !context.connection.has_negotiated_posix()
         && matches!(request.disposition, Some(Supersede | Overwrite | OverwriteIf));
@@ -125,6 +126,7 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         }
         return Err(status.into());
     }
+    tree.note_open_since(standing);
     drop(loan);
     if created.action == CreateAction::Created
         && context.has_request_keys()

@@ -24,6 +24,8 @@ const NEW: &str = "new.";
 const IDENTITY: &str = "identity";
 /// The key with the SIDs of the names that are not in the catalog.
 const RESOLVED: &str = "resolved";
+/// The kinds whose one record is never added or removed, but only altered.
+const ALWAYS_THERE: [Kind; 2] = [Kind::Server, Kind::Idmap];
 
 /// Also returns true if the reversal has a secret.
 pub(super) fn encode(draft: &Draft) -> (String, bool) {
@@ -35,8 +37,10 @@ pub(super) fn encode(draft: &Draft) -> (String, bool) {
             continue;
         };
         let item = match (before, after) {
-            // The catalog has no record of a server whose keys all have their defaults.
-            (before, _) if kind == Kind::Server => altered(&before.unwrap_or_else(|| Record::new(kind, "")), &draft.single(kind)),
+            // The catalog has no such record while its keys all have their defaults.
+            (before, _) if ALWAYS_THERE.contains(&kind) => {
+                altered(&before.unwrap_or_else(|| Record::new(kind, "")), &draft.single(kind))
+            }
             (Some(before), Some(after)) => altered(&before, after),
             (Some(before), None) => removed(before),
             (None, Some(after)) => added(after),
@@ -84,7 +88,8 @@ pub(super) fn apply(draft: &mut Draft, text: &str) -> Result<(), String> {
     let mut deleted = Vec::new();
     for message in decoded.ok_or("its old values cannot be read")?.records {
         let item = Record::of_message(Kind::named(&message.kind).map_err(|refusal| refusal.to_string())?, message);
-        let present = if item.kind == Kind::Server { Some(draft.single(item.kind)) } else { draft.get(item.kind, &item.name) };
+        let present =
+            if ALWAYS_THERE.contains(&item.kind) { Some(draft.single(item.kind)) } else { draft.get(item.kind, &item.name) };
         match present {
             None if item.text(REMOVED).is_some() => draft.put(restored(item)),
             None => return Err(format!("{item} has been removed since")),

@@ -7,27 +7,60 @@ use smb::ExportOptions;
 
 use super::{Effect, Plan};
 use crate::key::{self, Flag, Key};
-use crate::retention::{Kept, grace_of};
+use crate::retention::{Retained, grace_of};
 use crate::{Draft, Kind, Period, Record, exports, quoted, values};
 
-/// Each flag with its value that exposes something. Then follow the consequences of that value and
-/// of the other one.
-const FLAGS: [(&Flag, bool, &str, &str); 8] = [
-    (key::INHERIT_PERMISSIONS, true, "the masks no longer limit the modes of new files", ""),
-    (key::INHERIT_ACLS, true, "the masks no longer limit a folder's default ACL", ""),
-    (key::ANONYMOUS, true, "clients without a user get in, unless its lists keep them out", "guests no longer get in"),
-    (key::ENCRYPT, false, "clients get in without encryption", "clients that cannot encrypt no longer get in"),
-    (key::NFS_ROOT_SQUASH, false, "root of each NFS client may do everything", "root of NFS clients acts as nobody"),
-    (key::HIDE_UNREADABLE, false, "users see the names of files that they may not read", "users no longer see unreadable files"),
-    (key::FOLLOW_SYMLINKS, true, "clients reach the targets of symbolic links", "the nodes no longer follow symbolic links"),
-    (key::AUDIT, false, "the audit log no longer shows what clients do", ""),
+/// A flag of which one value exposes something.
+struct Exposure {
+    flag: &'static Flag,
+    value: bool,
+    /// The consequence of that value.
+    gain: &'static str,
+    /// The consequence of the other value, if somebody loses a right by it.
+    loss: Option<&'static str>,
+}
+
+const EXPOSURES: [Exposure; 8] = [
+    Exposure { flag: key::INHERIT_PERMISSIONS, value: true, gain: "the masks no longer limit the modes of new files", loss: None },
+    Exposure { flag: key::INHERIT_ACLS, value: true, gain: "the masks no longer limit a folder's default ACL", loss: None },
+    Exposure { flag: key::AUDIT, value: false, gain: "the audit log no longer shows what clients do", loss: None },
+    Exposure {
+        flag: key::ANONYMOUS,
+        value: true,
+        gain: "clients without a user get in, unless its lists keep them out",
+        loss: Some("guests no longer get in"),
+    },
+    Exposure {
+        flag: key::ENCRYPT,
+        value: false,
+        gain: "clients get in without encryption",
+        loss: Some("clients that cannot encrypt no longer get in"),
+    },
+    Exposure {
+        flag: key::NFS_ROOT_SQUASH,
+        value: false,
+        gain: "root of each NFS client may do everything",
+        loss: Some("root of NFS clients acts as nobody"),
+    },
+    Exposure {
+        flag: key::HIDE_UNREADABLE,
+        value: false,
+        gain: "users see the names of files that they may not read",
+        loss: Some("users no longer see unreadable files"),
+    },
+    Exposure {
+        flag: key::FOLLOW_SYMLINKS,
+        value: true,
+        gain: "clients reach the targets of symbolic links",
+        loss: Some("the nodes no longer follow symbolic links"),
+    },
 ];
 /// The keys whose every change may give users other files than before.
 const OF_IDENTITY: [(&Key, &str); 5] = [
     (key::FORCE_USER, "its users act under another uid"),
     (key::FORCE_GROUP, "its users act in another group"),
     (key::GUEST_ONLY.key(), "its users act under another uid"),
-    (key::LISTS_ONLY.key(), "other stored ACLs count"),
+    (key::LISTS_ONLY.key(), "a different set of stored ACLs decides access"),
     (key::ACL_ATTRIBUTE, "the ACLs in the former attribute no longer count"),
 ];
 /// The keys for the modes of new files, with their defaults.
@@ -45,13 +78,18 @@ pub(super) fn add_share(plan: &mut Plan, before: Option<&Record>, after: Option<
         (None, None) => {}
     }
     if let (Some(_), Some(before), Some(after)) = (before, &predecessor, after) {
-        ShareChange { plan, before, after, subject: format!("{after}, compared with {before}, which has had its new folder") }
-            .add_all();
+        ShareChange {
+            plan,
+            before,
+            after,
+            subject: format!("{after}, compared with {before}, which has served that folder before"),
+        }
+        .add_all();
     }
     let ignores_modes = |share: &&Record| share.text(key::NFS).is_some() && !is_unix(share);
     if let (None, Some(share)) = (before.filter(ignores_modes), after.filter(ignores_modes)) {
         let text = format!(
-            "{share}: modes such as 0644 and 0755 keep no NFS user from writing or deleting, unless you set permissions=unix"
+            "{share}: modes such as 0644 and 0755 do not stop NFS users from writing or deleting, unless you set permissions=unix"
         );
         plan.step(Effect::Caution, text);
     }
@@ -70,7 +108,7 @@ fn is_unix(share: &Record) -> bool {
 
 fn add_new_share(plan: &mut Plan, share: &Record) {
     let defaults = Record::new(Kind::Share, "");
-    for (flag, exposing, consequence, _) in FLAGS {
+    for Exposure { flag, value: exposing, gain: consequence, .. } in EXPOSURES {
         if share.flag(flag) == exposing && defaults.flag(flag) != exposing {
             plan.step(Effect::Gain, format!("{share}: {consequence}"));
         }
@@ -149,14 +187,14 @@ impl ShareChange<'_> {
     }
 
     fn add_flags(&mut self) {
-        for (flag, exposing, gain, loss) in FLAGS {
+        for Exposure { flag, value: exposing, gain, loss } in EXPOSURES {
             let value = self.after.flag(flag);
             if value == self.before.flag(flag) {
                 continue;
             }
             if value == exposing {
                 self.risk(Effect::Gain, gain);
-            } else if !loss.is_empty() {
+            } else if let Some(loss) = loss {
                 self.step(Effect::Loss, loss);
             }
         }
@@ -167,7 +205,7 @@ impl ShareChange<'_> {
             .map(|share| -> Vec<IpNet> { share.list(key::HOSTS).iter().filter_map(|network| network.parse().ok()).collect() });
         let admits = |list: &[IpNet], network: &IpNet| list.is_empty() || list.iter().any(|own| own.contains(network));
         if old.is_empty() && !new.is_empty() {
-            self.step(Effect::Loss, "machines outside hosts no longer get in");
+            self.step(Effect::Loss, "machines that the key hosts does not list no longer get in");
         } else if new.is_empty() && !old.is_empty() {
             self.risk(Effect::Gain, "the machines of all networks get in");
         }
@@ -244,24 +282,26 @@ impl ShareChange<'_> {
         let [before, after] = [self.before, self.after];
         let grace = Period(grace_of(after));
         let text = |key: &Key| after.text(key).unwrap_or_default();
-        if Kept::Bins.deletes_sooner(before, after) {
+        if Retained::Bins.deletes_sooner(before, after) {
             let age = text(key::RECYCLE);
             self.risk(
                 Effect::Deletion,
                 &format!("after a grace of {grace}, its recycle bins lose all files that are older than {age}"),
             );
         }
-        if Kept::Snapshots.deletes_sooner(before, after) {
+        if Retained::Snapshots.deletes_sooner(before, after) {
             let [keep, every] = [key::SNAPSHOT_KEEP, key::SNAPSHOT_EVERY].map(text);
             self.risk(
                 Effect::Deletion,
-                &format!("after a grace of {grace}, only the newest {keep} scheduled snapshots stay, one for each {every}"),
+                &format!(
+                    "after a grace of {grace}, its schedule takes a snapshot every {every}, and deletes all but the newest {keep}"
+                ),
             );
         }
-        for (kept, consequence) in
-            [(Kept::Bins, "deleted files no longer go to a recycle bin"), (Kept::Snapshots, "it gets no more snapshots")]
+        for (retained, consequence) in
+            [(Retained::Bins, "deleted files no longer go to a recycle bin"), (Retained::Snapshots, "it gets no more snapshots")]
         {
-            if kept.retention(before).is_some() && kept.retention(after).is_none() {
+            if retained.retention(before).is_some() && retained.retention(after).is_none() {
                 self.risk(Effect::Deletion, consequence);
             }
         }

@@ -15,6 +15,8 @@ use crate::{Draft, Kind, Record, key, quoted, share_spec};
 
 /// The removed or disabled users for whom the plan searches all exports.
 const BARRED_USERS_MAX: usize = 100;
+/// The pairs of a class of users and a share that a plan judges. Other changes wait meanwhile.
+const COMPARISONS_MAX: usize = 500_000;
 
 /// What a share's lists let a user do.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,7 +28,7 @@ enum Level {
 }
 
 /// One value from before the change, and one from after it.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Both<T> {
     old: T,
     new: T,
@@ -64,18 +66,24 @@ pub(super) fn add_steps(plan: &mut Plan, draft: &Draft) {
             naming.entry(sid).or_default().insert(position);
         }
     }
-    for (before, after) in &users {
-        let Some(record) = after.or(before.as_ref()) else { continue };
-        let old = before.as_ref().map(|user| sids_of(draft.base(), user)).unwrap_or_default();
-        let new = after.map(|user| sids_of(draft, user)).unwrap_or_default();
-        // The former uid loses all that the user is named for.
-        let has_other_uid = before.as_ref().and_then(unix_id) != after.and_then(unix_id);
-        let differing = if has_other_uid { &old | &new } else { &old ^ &new };
-        let affected: BTreeSet<&usize> = differing.iter().filter_map(|sid| naming.get(sid)).flatten().collect();
-        let user = Subject::of_account(record, draft);
+    let mut comparisons = 0;
+    for (class, (first, count)) in classes(&users, &naming, draft) {
+        let mut user = Subject::of_account(first, draft);
+        if count > 1 {
+            user.name = format!("{} (like {} more)", user.name, count - 1);
+        }
+        let affected: BTreeSet<&usize> = class.differing().iter().filter_map(|sid| naming.get(sid)).flatten().collect();
+        comparisons += affected.len();
+        if comparisons > COMPARISONS_MAX {
+            plan.risk(
+                Effect::Caution,
+                "the change is too large for a whole plan, so further users may gain rights in shares".to_owned(),
+            );
+            break;
+        }
         for share in affected.into_iter().map(|position| &shares[*position]) {
             if !compared.contains(&(share.record.place(), user.name.clone())) {
-                share.add_subject(plan, &user, old.is_subset(&new));
+                share.add_subject(plan, &user, class.sids.old.is_subset(&class.sids.new));
             }
             share.add_former_uid(plan, &user);
         }
@@ -86,6 +94,43 @@ pub(super) fn add_steps(plan: &mut Plan, draft: &Draft) {
     for (user, _) in barred.take(BARRED_USERS_MAX) {
         add_remaining_export(plan, &Subject::of_account(user, draft), &shares);
     }
+}
+
+/// Users whom the shares' lists cannot tell apart, so that the plan judges only the first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Class {
+    /// Their SIDs, as far as any list has them.
+    sids: Both<BTreeSet<Sid>>,
+    exist: Both<bool>,
+    loses_uid: bool,
+}
+
+impl Class {
+    /// The SIDs whose shares the plan has to check.
+    fn differing(&self) -> BTreeSet<Sid> {
+        let Both { old, new } = &self.sids;
+        // NFS clients still send the old uid, so the plan checks each share that names the user.
+        if self.loses_uid { old | new } else { old ^ new }
+    }
+}
+
+/// The classes of the changed users, each with its first user and the number of all.
+fn classes<'a>(
+    users: &'a [(Option<Record>, Option<&'a Record>)],
+    naming: &BTreeMap<&Sid, BTreeSet<usize>>,
+    draft: &Draft,
+) -> BTreeMap<Class, (&'a Record, usize)> {
+    let listed = |sids: Option<BTreeSet<Sid>>| sids.into_iter().flatten().filter(|sid| naming.contains_key(sid)).collect();
+    let mut classes = BTreeMap::new();
+    for (before, after) in users {
+        let Some(user) = after.or(before.as_ref()) else { continue };
+        let old = listed(before.as_ref().map(|user| sids_of(draft.base(), user)));
+        let new = listed(after.map(|user| sids_of(draft, user)));
+        let exist = Both { old: before.is_some(), new: after.is_some() };
+        let loses_uid = before.as_ref().and_then(unix_id).is_some_and(|uid| after.and_then(unix_id) != Some(uid));
+        classes.entry(Class { sids: Both { old, new }, exist, loses_uid }).or_insert((user, 0)).1 += 1;
+    }
+    classes
 }
 
 fn sids_of(catalog: &impl Records, user: &Record) -> BTreeSet<Sid> {
@@ -186,7 +231,7 @@ impl ListedShare {
         self.record.text(key::NFS).is_some() && self.record.text(key::NFS_SECURITY).is_none_or(|security| security == "sys")
     }
 
-    /// `compared` gets the share's place with the name of each subject.
+    /// Notes each share and subject in `compared`, so that no step appears twice.
     fn add_changed_lists(&self, plan: &mut Plan, draft: &Draft, compared: &mut BTreeSet<(CatalogKey, String)>) {
         let has_names = self.listed_sids().next().is_some();
         let others = Subject::with_token(if has_names { "every other user" } else { "every user" }.to_owned(), stranger_in(&[]));

@@ -120,6 +120,40 @@ fn a_new_name_for_a_folder_keeps_the_comparison_and_the_grace() {
 }
 
 #[test]
+fn the_bins_of_a_folder_get_a_grace_when_its_most_patient_share_goes() {
+    let mut table = Table::after(
+        &[OFFICE, &["share set data recycle=1d", "share add more path=/srv/data permissions=unix recycle=30d"]].concat(),
+    );
+    let steps = table.plan("share remove more");
+    assert!(steps.iter().any(|step| step.starts_with("!deletion: share 'data'")), "{steps:?}");
+}
+
+#[test]
+fn users_with_the_same_rights_share_their_steps() {
+    let mut table = Table::after(&[OFFICE, &["share set data allow=staff"]].concat());
+    let users: Vec<String> = (0..50).map(|number| format!("[[user]]\nname = 'u{number}'\ngroups = ['staff']\n")).collect();
+    table.apply(&format!("partial = true\n{}", users.concat())).unwrap();
+    let of_share: Vec<String> = table.steps().into_iter().filter(|step| step.contains("share 'data'")).collect();
+    assert!(matches!(&of_share[..], [only] if only.ends_with("(like 49 more) can read and write")), "{of_share:?}");
+}
+
+#[test]
+fn many_removed_users_hide_no_opened_share() {
+    let mut table = Table::after(&[OFFICE, &["share set data allow=staff"]].concat());
+    let users: Vec<String> = (0..1500).map(|number| format!("[[user]]\nname = 'u{number}'\n")).collect();
+    table.apply(&format!("partial = true\n{}", users.concat())).unwrap();
+    table.apply("[[user]]\nname = 'alice'\n[[share]]\nname = 'data'\npath = '/srv/data'\npermissions = 'unix'\n").unwrap();
+    assert_eq!(table.steps().len(), 1000);
+    assert!(table.steps().iter().any(|step| step == "!gain: share 'data': every other user can read and write"));
+}
+
+#[test]
+fn taking_a_stranger_out_of_a_group_is_a_slip() {
+    let steps = Table::after(OFFICE).plan("group set staff members-=carol");
+    assert_eq!(steps, ["!caution: group 'staff': members does not have 'carol', so members-= leaves it as it is"]);
+}
+
+#[test]
 fn an_undo_spares_a_later_share_of_the_same_name() {
     let mut table = Table::after(&[OFFICE, &["share set data allow=alice"]].concat());
     let number = table.last_number();
@@ -176,7 +210,7 @@ fn the_id_of_a_removed_account_stays_restricted_on_an_export() {
 fn a_capital_m_is_no_unit() {
     let mut table = Table::after(OFFICE);
     for setting in ["recycle=1M", "snapshot_every=3M snapshot_keep=4"] {
-        assert!(table.run(&format!("share set data {setting}")).unwrap_err().contains("a month as 30d"));
+        assert!(table.run(&format!("share set data {setting}")).unwrap_err().contains("a month as 31d"));
     }
     table.run("share set data recycle=1month").unwrap();
     assert_eq!(table.list(Kind::Share, "data", "recycle"), ["31d"]);

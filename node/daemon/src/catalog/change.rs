@@ -254,6 +254,10 @@ impl CatalogNode {
         if let Some((key, needed)) = needed {
             self.require_level(&format!("the key {key}"), needed).await?;
         }
+        if draft.has_grace() && self.coordinator.progress().borrow().rule_level < lease::RETENTION_GRACE_SINCE {
+            warnings
+                .push("a node of an older version knows no grace, and deletes what a shorter retention allows at once".to_owned());
+        }
         if has_secret {
             self.require_privacy().await?;
         }

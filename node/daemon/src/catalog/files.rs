@@ -305,8 +305,8 @@ fn refuse_exposure(share: &Record, before: Option<&Record>, deadline: Instant) -
     let Some(spec) = share_spec(share, &Catalog::default()) else { return Ok(()) };
     match spec.ignored_permissions(deadline) {
         Ok(None) => Ok(()),
-        Ok(Some(why)) => Err(format!("{share} would lose its key permissions, but {why}")),
-        Err(error) => Err(format!("{share} would lose its key permissions, and the node cannot look for private files: {error}")),
+        Ok(Some(why)) => Err(format!("{share} would lose permissions=unix, but {why}")),
+        Err(error) => Err(format!("{share} would lose permissions=unix, and the node cannot look for private files: {error}")),
     }
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
 use lease::{Catalog, case};
+use raft::Consistency;
 use rpc::Ready;
 use rpc::proto::v1 as pb;
 use smb::pool::{Pool, PoolAddress, interface_for};
@@ -116,12 +117,15 @@ impl CatalogNode {
     /// One sentence for each address that the newest change has written, and that the node cannot
     /// take.
     async fn address_problems(&self, pool: &Pool) -> Vec<String> {
-        let new = self.new_addresses.lock().clone();
+        let mut new = self.new_addresses.lock().clone();
         if new.is_empty() {
             return Vec::new();
         }
         // A slower probe shows its result in the status.
         timeout(ADDRESSES_WITHIN, pool.probed()).await.ok();
+        // The probe may have heard the node that has just taken the address.
+        let lent = self.coordinator.read(Consistency::Stale, |state| state.loans().map(|(ip, ..)| ip).collect::<Vec<_>>()).await;
+        new.retain(|address| !lent.as_ref().is_ok_and(|lent| lent.contains(&address.ip)));
         let problem =
             |address: &PoolAddress| Some(format!("does not take the address {}: {}", address.ip, pool.obstacle_to(address)?));
         tokio::task::block_in_place(|| new.iter().filter_map(problem).collect())
@@ -140,7 +144,7 @@ impl CatalogNode {
         }
         let record_of = |catalog: &Catalog, address: &PoolAddress| Record::find(catalog, Kind::Address, &address.ip.to_string());
         let is_written =
-            |address: &&PoolAddress| followed.as_ref().is_some_and(|old| record_of(old, address) != record_of(&catalog, address));
+            |address: &&PoolAddress| followed.as_ref().is_none_or(|old| record_of(old, address) != record_of(&catalog, address));
         *self.new_addresses.lock() = front.pool.addresses().iter().filter(is_written).cloned().collect();
         let is_new = |kind: Kind| followed.as_ref().is_none_or(|followed| catalog.may_differ(followed, kind as u8));
         let domain = tokio::task::block_in_place(|| {

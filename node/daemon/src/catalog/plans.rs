@@ -24,7 +24,7 @@ pub(super) struct Drafted {
     pub(super) values: Vec<ChangedValues>,
     /// The number under which it can be undone, or else 0.
     pub(super) number: u64,
-    /// The plan's risks, if the operator has yet to agree to them.
+    /// The hash of the plan's risks, if the operator has yet to agree to them.
     pub(super) awaits_consent: Option<u64>,
 }
 

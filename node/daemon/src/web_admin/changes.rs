@@ -39,7 +39,7 @@ pub(super) fn steps(response: &pb::ChangeWithPlanResponse) -> Html {
 
 /// Shows a plan, and offers to send its form again with the consent.
 pub(super) fn question(visit: &Visit<'_>, form: &Fields, response: &pb::ChangeWithPlanResponse) -> Html {
-    // No page has a password, so the administrator types that again.
+    // A page must not contain a password, so the administrator types it again.
     let kept = form.iter().filter(|(name, _)| *name != CONSENT && !PASSWORD_FIELDS.contains(name));
     let has_password = !form.get(PASSWORD_FIELDS[0]).is_empty();
     html!(
