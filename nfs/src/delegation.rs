@@ -81,6 +81,11 @@ impl Delegations {
         self.all.is_empty()
     }
 
+    /// True if the client has a delegation that is not revoked, or is about to get one.
+    pub(crate) fn has_valid(&self) -> bool {
+        self.all.len() > self.revoked.len() || !self.wanted.is_empty()
+    }
+
     pub(crate) fn note_user(&mut self, share: u64, credential: &Arc<Credential>, token: &Arc<Token>) {
         let is_known = |user: &CachedUser| user.share == share && user.credential == *credential;
         if !self.is_empty() && self.users.len() < USERS_MAX && !self.users.iter().any(is_known) {

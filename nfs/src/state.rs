@@ -252,11 +252,26 @@ impl States {
     }
 
     /// The flags of SEQUENCE that tell the client to find out what it has lost.
+    ///
+    /// At the flag for lost opens, Linux checks the files of all its users, and takes each lock that
+    /// it caches under a delegation for lost. So a client with a delegation does not get that flag.
+    /// It learns of the loss when it uses the open.
     pub(crate) fn flags(&self) -> u32 {
-        let has_lost =
-            |kind: u8| self.lost.range([kind, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]..).next().is_some_and(|(other, _)| other[0] == kind);
-        // ADMIN_STATE_REVOKED and RECALLABLE_STATE_REVOKED.
-        u32::from(has_lost(0)) << 5 | u32::from(has_lost(OF_DELEGATION) || self.delegations.revoked().next().is_some()) << 6
+        const ADMIN_STATE_REVOKED: u32 = 0x20;
+        const RECALLABLE_STATE_REVOKED: u32 = 0x40;
+        let tells_of_opens = self.has_lost_open() && !self.delegations.has_valid();
+        let tells_of_delegations = self.has_lost(OF_DELEGATION) || self.delegations.revoked().next().is_some();
+        (u32::from(tells_of_opens) * ADMIN_STATE_REVOKED) | (u32::from(tells_of_delegations) * RECALLABLE_STATE_REVOKED)
+    }
+
+    /// True if the node has closed an open, and the client has not freed its stateid yet.
+    pub(crate) fn has_lost_open(&self) -> bool {
+        self.has_lost(0)
+    }
+
+    /// `kind` is the first byte of a stateid.
+    fn has_lost(&self, kind: u8) -> bool {
+        self.lost.range([kind, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]..).next().is_some_and(|(other, _)| other[0] == kind)
     }
 
     /// Fails for a stateid that the node has closed without the client's request.

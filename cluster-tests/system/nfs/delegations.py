@@ -96,6 +96,19 @@ def check_delegations_and_lock_callbacks() -> None:
         cluster.do("group", "set", "payroll", "members=")
         until("the user is refused", lambda: linux.call(guest_calls.shell, f"cat {point}/slip", 61001)[0], seconds=5)
 
+    def a_closed_open_spares_the_cached_locks_of_other_files() -> None:
+        (cluster.export("closing", "nfs_delegations=false") / "file").touch()
+        there = linux.mount(f"{V4}:/closing", CACHED)
+        closed = linux.call(os.open, there / "file", os.O_RDWR)
+        spared = cached("spared", os.O_RDWR)
+        linux.call(guest_calls.lock, spared)
+        cluster.do("share", "set", "closing", "deny=S-1-1-0")
+        assert linux.error(guest_calls.write, closed, b"new")
+        linux.call(guest_calls.write, spared, b"new")
+        equal((host / "spared").read_bytes(), b"new")
+        linux.call(os.close, spared)
+        linux.error(os.close, closed)
+
     def a_share_can_do_without() -> None:
         (cluster.export("without") / "file").touch()
         there = linux.mount(f"{V4}:/without", CACHED)
@@ -149,6 +162,7 @@ def check_delegations_and_lock_callbacks() -> None:
             each(writers_of_both_protocols_recall, a_holder_writes_at_each_close_and_hands_in_its_locks, a_stat_of_another_client_gets_the_unsent_writes, changes_of_names_and_modes_recall, a_share_can_do_without)
             each(abandoned_waits_keep_nobody_from_a_lock)
             each(leaving_a_group_recalls, a_holder_sees_its_own_changes, waiters_get_a_lock_in_turn, a_waiter_is_called_when_an_smb_client_unlocks, delegations_outlive_their_node)
+            each(a_closed_open_spares_the_cached_locks_of_other_files)
             cached("abandoned")
             linux.call(os.statvfs, point)
             last_heard = time.monotonic()

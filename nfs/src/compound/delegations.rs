@@ -48,7 +48,13 @@ impl Compound {
         if !(is_wanted && is_useful && is_allowed && self.life.service.has_delegations() && session.back.is_up()) {
             return None;
         }
-        let (other, delegations) = (StateId::of_delegation(session.client.id), &mut session.client.states.lock().delegations);
+        let mut states = session.client.states.lock();
+        // The client may be checking its files, and would lose a lock under the new delegation.
+        if states.has_lost_open() {
+            return None;
+        }
+        let other = StateId::of_delegation(session.client.id);
+        let delegations = &mut states.delegations;
         (delegations.has_room() && delegations.wanted.insert(other)).then(|| Wish {
             other,
             kind,

@@ -42,6 +42,12 @@ impl Draft {
         let names_of = |kinds: &[Kind]| -> BTreeMap<String, &Record> {
             removed.iter().filter(|record| kinds.contains(&record.kind)).map(|record| (case::fold(&record.name), record)).collect()
         };
+        let mut removed_members: BTreeMap<String, Vec<&Record>> = BTreeMap::new();
+        for user in removed.iter().filter(|account| account.kind == Kind::User) {
+            for group in user.list("groups") {
+                removed_members.entry(case::fold(group)).or_default().push(user);
+            }
+        }
         let only = if let [only] = removed { only.name.as_str() } else { "" };
         for (kind, keys, names, text) in [
             (Kind::Share, &LISTS.map(|key| key.name)[..], names_of(&[Kind::User, Kind::Group]), ""),
@@ -61,7 +67,10 @@ impl Draft {
                 // NFS needs no account, so the id of a removed one has to stay restricted.
                 for (from, to) in RESTRICTIONS.iter().filter(|_| before.text(key::NFS).is_some()) {
                     let accounts = before.list(from).iter().filter(is_gone).filter_map(|name| names.get(&case::fold(name)));
-                    let ids = accounts.filter_map(|account| unix_id(account)).map(|id| id.sid().to_string()).collect();
+                    let listed = before.list(from).iter().map(|name| case::fold(name));
+                    let members = listed.filter_map(|group| removed_members.get(&group)).flatten();
+                    let ids =
+                        accounts.chain(members).filter_map(|account| unix_id(account)).map(|id| id.sid().to_string()).collect();
                     record.set_list(to, changed_list(to, record.list(to), How::Add, ids));
                 }
                 if record != before {

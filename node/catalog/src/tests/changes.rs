@@ -207,6 +207,13 @@ fn the_id_of_a_removed_account_stays_restricted_on_an_export() {
 }
 
 #[test]
+fn the_id_of_a_removed_member_stays_restricted_on_an_export() {
+    let mut table = Table::after(&[OFFICE, &["share set data nfs=10.0.0.0/8 deny=staff"]].concat());
+    table.run("user remove bob").unwrap();
+    assert_eq!(table.list(Kind::Share, "data", "deny"), ["staff", "S-1-22-1-1002"]);
+}
+
+#[test]
 fn a_capital_m_is_no_unit() {
     let mut table = Table::after(OFFICE);
     for setting in ["recycle=1M", "snapshot_every=3M snapshot_keep=4"] {

@@ -65,6 +65,9 @@ pub struct DomainLeave {
     /// The controller that deletes the account [default: a writable one, of this machine's site if possible]
     #[arg(long, value_name = "HOST", value_parser = controller, requires = "user")]
     pub(crate) controller: Option<String>,
+    /// Do not ask for confirmation; without a terminal the command never asks
+    #[arg(long, short)]
+    pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) remote: Remote,
 }
@@ -260,6 +263,9 @@ pub(super) async fn leave(asked: DomainLeave) -> Result<(), Failure> {
     let removal = || Change::Remove(record(Kind::Domain, "", Vec::new()));
     // The account must not go if the cluster would refuse its part.
     make_change(&cluster, removal(), true).await?;
+    if !asked.yes && crate::consent::has_terminal() {
+        crate::consent::ask(&format!("The users of {realm} can then no longer log on, and only a new join takes that back."))?;
+    }
     let mut in_directory = "kept";
     if let Some(user) = &asked.user {
         let administrator = administrator(&wanted(&cluster, &realm, &controller, asked.controller.as_ref()).await?, user).await?;
