@@ -16,6 +16,7 @@ from harness.cluster import AS_ROOT, EXPORTED, UIDS, Cluster, put
 from harness.options import OPTIONS
 from harness.raw import Refused, outcome
 from harness.raw_nfs import CREATE, Nfs, opaque, words
+from harness.raw_smb import DISPOSITION as MARK
 from harness.raw_smb import (
     FOLDER,
     LINK_ITSELF,
@@ -30,7 +31,6 @@ from harness.raw_smb import (
     symlink,
     unix_user,
 )
-from harness.raw_smb import DISPOSITION as MARK
 from harness.runner import Checks
 
 SEEDS = 12

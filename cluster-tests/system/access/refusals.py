@@ -161,4 +161,4 @@ def check_apply_asks_on_a_terminal_before_it_removes() -> None:
             while b"Go on?" not in shown:
                 shown += os.read(person, 4096)
             os.close(person)
-            equal((b"This removes user 'bob'" in shown, "bob" in cluster.do("user", "list")), (True, stays))
+            equal((b"user 'bob' is removed" in shown, "bob" in cluster.do("user", "list")), (True, stays))

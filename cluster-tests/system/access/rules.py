@@ -17,7 +17,7 @@ from access import ways
 from access.ways import SNAPSHOT, TRUSTED, Way
 
 ROOT = Path(__file__).resolve().parents[3]
-REFUSALS = {"ACCESS_DENIED", "NETWORK_NAME_DELETED", "WRITE_PROTECTED", "NAME_NOT_FOUND", "PATH_NOT_FOUND", "ACCESS", "PERM", "ROFS", "NOENT", "STALE", "WRONGSEC"}
+REFUSALS = {"ACCESS_DENIED", "FILE_CLOSED", "ADMIN_REVOKED", "NETWORK_NAME_DELETED", "WRITE_PROTECTED", "NAME_NOT_FOUND", "PATH_NOT_FOUND", "ACCESS", "PERM", "ROFS", "NOENT", "STALE", "WRONGSEC"}
 
 
 class Rule(NamedTuple):
@@ -57,7 +57,7 @@ RULES = [
     Rule("deny_write=bob", forbids_reading=False),
     Rule("read_only=true", forbids_reading=False),
     Rule("the user leaves the group", forbids_reading=False, before="write=staff"),
-    Rule("veto=rule*", binds_opens=False),
+    Rule("veto=rule*"),
     Rule("the owner closes the folder", binds_opens=False),
 ]
 # The keys of a share that take no request away. A new key has to be in `RULES` or here.
@@ -87,6 +87,8 @@ def cross(cluster: Cluster, top: Path, permissions: str, protocol: str, rule: Ru
     known: list[Way] = [way for way in (ways.SMB if protocol == "smb" else ways.NFS) if rule.binds_opens or not way.is_open]
     # The table keeps no open for a guest who is gone.
     known = [way for way in known if rule.user or "reconnect" not in way.name]
+    # A connection to the share names no file.
+    known = [way for way in known if not ("veto" in rule.action and way.name == "connect")]
     # As on Windows, each user may traverse a folder that has an access list.
     known = [way for way in known if not (permissions == "windows" and "closes" in rule.action and "look up" in way.name)]
     for way in known:

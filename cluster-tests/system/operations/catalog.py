@@ -39,7 +39,8 @@ def check_a_change_reaches_open_handles_and_no_other_client() -> None:
         cluster.connect(3, "new").open("a", shared=0)
 
         (other := cluster.root / "other").mkdir()
-        assert "warning" not in cluster.do("share", "set", "new", f"path={other}")
+        (warning,) = [line for line in cluster.do("share", "set", "new", f"path={other}").splitlines() if "warning" in line]
+        has(warning, f"the files in '{other}'")
         has(cluster.smbclient("new", "mkdir d; ls"), WORKS)
         assert (other / "d").exists()
 

@@ -12,6 +12,7 @@ use rpc::proto::v1::fence_service_client::FenceServiceClient;
 use rpc::proto::v1::file_server_service_client::FileServerServiceClient;
 use rpc::proto::v1::member_service_client::MemberServiceClient;
 use rpc::proto::v1::netlogon_service_client::NetlogonServiceClient;
+use rpc::proto::v1::plan_service_client::PlanServiceClient;
 use rpc::proto::v1::trust_service_client::TrustServiceClient;
 use tonic::{Code, Status};
 
@@ -51,6 +52,10 @@ async fn a_request_without_sense_is_refused_and_leaves_the_catalog_alone() -> Re
         let read = v1::ReadCatalogRequest { kind: kind.to_owned(), page_token: page_token.to_owned(), ..Default::default() };
         is_refused(catalog.read_catalog(read).await, Code::InvalidArgument, cause)?;
     }
+    let mut plans = PlanServiceClient::connect(cluster.endpoint(0)).await?;
+    is_refused(plans.change_with_plan(v1::ChangeWithPlanRequest::default()).await, Code::InvalidArgument, "change")?;
+    let undo = v1::ChangeWithPlanRequest { change: Some(request(None)), undo: u64::MAX, ..Default::default() };
+    is_refused(plans.change_with_plan(undo).await, Code::FailedPrecondition, "change")?;
     let close = v1::CloseOpenRequest { open: u64::MAX, reason: String::new() };
     let mut fences = FenceServiceClient::connect(cluster.endpoint(0)).await?;
     is_refused(fences.test_fence(v1::TestFenceRequest::default()).await, Code::InvalidArgument, "node")?;

@@ -66,7 +66,7 @@ fn a_plan_names_who_gains_and_who_loses() {
 fn each_exposure_and_each_deletion_is_a_risk() {
     for (first, command, words) in [
         ("share set data comment=x", "share set data permissions=windows", "private ones are open"),
-        ("share set data comment=x", "share set data anonymous=true", "guests"),
+        ("share set data comment=x", "share set data anonymous=true", "clients without a user"),
         ("share set data comment=x", "share set data admins=bob", "user 'bob' acts as root"),
         ("share set data comment=x", "share set data force_user=bob", "another uid"),
         ("share set data comment=x", "share set data path=/srv", "the files in '/srv'"),
@@ -80,7 +80,7 @@ fn each_exposure_and_each_deletion_is_a_risk() {
         ("share set data write=alice", "share set data write=", "every other user can read and write"),
         ("share set data read=bob", "share set data read-=bob", "user 'bob' can read and write"),
         ("share set data deny=staff", "group set staff members-=bob", "user 'bob' can read and write"),
-        ("share set data deny=staff", "group remove staff", "user 'alice' can read and write"),
+        ("share set data deny=staff", "group remove staff", "(like 1 more) can read and write"),
         ("share set data deny=staff allow=stranger", "share set data deny=", "deny no longer binds group 'staff'"),
         ("share set data deny=bob nfs=10.0.0.0/8", "user set bob uid=", "the uid 1002 is no longer restricted"),
         ("share set data hosts=10.0.0.0/24", "share set data hosts=", "all networks"),
@@ -203,7 +203,7 @@ fn the_id_of_a_removed_account_stays_restricted_on_an_export() {
         table.run(command).unwrap();
     }
     let lists = ["deny", "read", "deny_write"].map(|key| table.list(Kind::Share, "data", key));
-    assert_eq!(lists, [&["S-1-22-1-1002"][..], &[], &["S-1-22-1-1001", "S-1-22-2-2001"]]);
+    assert_eq!(lists, [&["S-1-22-1-1002"][..], &[], &["S-1-22-1-1002", "S-1-22-1-1001", "S-1-22-2-2001"]]);
 }
 
 #[test]

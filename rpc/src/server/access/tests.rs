@@ -169,6 +169,7 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             | "tenure.v1.DomainService"
             | "tenure.v1.FenceService"
             | "tenure.v1.MembershipService"
+            | "tenure.v1.PlanService"
             | "tenure.v1.TrafficService"
             | "tenure.v1.ManagementService"
             | "tenure.v1.FileServerService" => {
