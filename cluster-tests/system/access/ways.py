@@ -245,4 +245,4 @@ NFS = [
 ]
 
 # For each front end: its ways, and the modules that give a client nothing of a file.
-FRONT_ENDS = {"smb/src/handler": (SMB, "acknowledge close negotiate old_handle pipe posix repeats transfer"), "nfs/src/compound": (NFS, "audit delegations listed_names memory security setup waiter")}
+FRONT_ENDS = {"smb/src/handler": (SMB, "acknowledge close negotiate old_handle pipe posix repeats transfer"), "nfs/src/compound": (NFS, "audit delegations listed_names memory security setup versions waiter")}

@@ -112,12 +112,12 @@ impl Share {
     /// With Windows permissions, any user who may delete the file may ask for a change. Only root
     /// and the owner reach the host with it, and never for a device.
     pub(crate) fn change_on_host(&self, token: &Token, special: &Special, change: OwnerChange) -> Result<UnixChange> {
-        // The setuid, setgid and sticky bits mean nothing on a special file.
-        let mode = change.mode.map(|mode| mode & 0o777);
-        let on_host = UnixChange { uid: change.uid, gid: change.gid, mode, ..UnixChange::default() };
+        let asked = UnixChange { uid: change.uid, gid: change.gid, mode: change.mode, ..UnixChange::default() };
         if self.volume.is_unix() {
-            return Ok(on_host);
+            return Ok(asked);
         }
+        // Windows permissions have no setuid, setgid or sticky bit.
+        let on_host = UnixChange { mode: change.mode.map(|mode| mode & 0o777), ..asked };
         let (uid, gid) = special.owners;
         let is_device = matches!(special.kind, SpecialKind::Character(..) | SpecialKind::Block(..));
         let is_root = self.is_trusted_root(token);

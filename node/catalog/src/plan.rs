@@ -92,7 +92,7 @@ impl Plan {
     fn add_address(&mut self, before: Option<&Record>, after: Option<&Record>) {
         match (before, after) {
             (Some(address), None) => {
-                self.step(Effect::Loss, format!("{address} leaves the pool, and any client of it is disconnected"))
+                self.step(Effect::Loss, format!("{address} leaves the pool, and any client of it is disconnected"));
             }
             (_, Some(address)) if !address.flag(key::PROBE) && before.is_none_or(|before| before.flag(key::PROBE)) => {
                 self.risk(Effect::Caution, format!("a node takes {address} even if another machine has it"));

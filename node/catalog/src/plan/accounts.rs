@@ -15,10 +15,10 @@ pub(super) fn add_account(plan: &mut Plan, before: Option<&Record>, after: Optio
             plan.risk(Effect::Deletion, format!("{user} is removed. Its sessions end, and lose their cached writes"));
         }
         (Some(group), None) => {
-            plan.risk(Effect::Deletion, format!("{group} is removed. ACLs that name it no longer count for its members"))
+            plan.risk(Effect::Deletion, format!("{group} is removed. ACLs that name it no longer count for its members"));
         }
         (None, Some(user)) if user.kind == Kind::User && !user.flag(key::DISABLED) => {
-            plan.step(Effect::Gain, format!("{user} can log on"))
+            plan.step(Effect::Gain, format!("{user} can log on"));
         }
         (Some(before), Some(after)) => add_altered(plan, before, after),
         (None, _) => {}

@@ -163,10 +163,10 @@ impl ShareChange<'_> {
     fn add_permissions(&mut self) {
         match (is_unix(self.before), is_unix(self.after)) {
             (true, false) => {
-                self.risk(Effect::Gain, "owners and modes no longer protect its files, so private ones are open to all its users")
+                self.risk(Effect::Gain, "owners and modes no longer protect its files, so private ones are open to all its users");
             }
             (false, true) => {
-                self.risk(Effect::Gain, "the host's owners and modes decide, so files that only an ACL has protected may be open")
+                self.risk(Effect::Gain, "the host's owners and modes decide, so files that only an ACL has protected may be open");
             }
             (true, true) | (false, false) => {}
         }
@@ -231,7 +231,7 @@ impl ShareChange<'_> {
         for network in old.iter().chain(&new).map(|(network, _)| network).collect::<BTreeSet<_>>() {
             match (options_for(&old, network), options_for(&new, network)) {
                 (None, Some(options)) => {
-                    self.risk(Effect::Gain, &format!("the machines of {network}{options} can mount it with NFS"))
+                    self.risk(Effect::Gain, &format!("the machines of {network}{options} can mount it with NFS"));
                 }
                 (Some(_), None) => self.step(Effect::Loss, &format!("machines of {network} can no longer mount it with NFS")),
                 (Some(old), Some(new)) if new.may_allow_more_than(old) => {

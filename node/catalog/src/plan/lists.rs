@@ -303,8 +303,8 @@ impl ListedShare {
         for (key, _) in RESTRICTIONS {
             let is_listed = share.list(key).contains(name);
             // Members of a group may get in through another group.
-            let is_lifted = !is_listed && self.old_list(key).contains(name) && key != key::READ;
-            if is_lifted && !subject.is_user && levels.new <= levels.old {
+            let is_unbound = !is_listed && self.old_list(key).contains(name) && key != key::READ;
+            if is_unbound && !subject.is_user && levels.new <= levels.old {
                 plan.risk(Effect::Gain, format!("{share}: {key} no longer binds {}", subject.name));
             }
             let was_exported = !self.old_list(key::NFS).is_empty();

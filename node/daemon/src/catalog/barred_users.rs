@@ -106,8 +106,8 @@ impl CatalogNode {
             // The node's file of users may still have that name.
             None => was_user(name) && self.front().is_none_or(|front| front.users.identity(name).is_none()),
         };
-        let used: BTreeSet<ShareId> = kept.iter().map(|open| open.share).collect();
-        let [old, new] = [before, &newest].map(|catalog| Rules::of(catalog, &used));
+        let share_ids: BTreeSet<ShareId> = kept.iter().map(|open| open.share).collect();
+        let [old, new] = [before, &newest].map(|catalog| Rules::of(catalog, &share_ids));
         let deadline = Instant::now() + FILES_CHECKED_WITHIN;
         let mut barred = Vec::new();
         for open in &kept {

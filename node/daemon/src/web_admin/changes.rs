@@ -63,7 +63,7 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Html, Status> {
         } else {
             Html::default()
         };
-        let texts = vec![number.clone(), clock(change.unix_seconds * 1000), change.who.clone(), change.differences.join(". ")];
+        let texts = vec![number, clock(change.unix_seconds * 1000), change.who.clone(), change.differences.join(". ")];
         [cells(texts), vec![undo]].concat()
     };
     Ok(html!(
