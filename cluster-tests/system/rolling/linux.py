@@ -117,8 +117,10 @@ def programs_lose_nothing(storage: str) -> None:
                     rounds += 1
             finally:
                 linux.call(programs.STOP.touch)
-            _, waiting = wait([program for share in shares for program in running[share].values()], PATIENCE)
-            assert not waiting, f"{len(waiting)} programs still wait:\n{describe_counters(lab, shares)}"
+            ended, waiting = wait([program for share in shares for program in running[share].values()], PATIENCE)
+            # A program that has failed keeps its lock, so its error explains why the others wait.
+            errors = [program.exception() for program in ended if program.exception()]
+            assert not waiting, f"{len(waiting)} programs still wait, and others have failed with {errors}:\n{describe_counters(lab, shares)}"
             done = {share: {name: program.result() for name, program in running[share].items()} for share in shares}
             for share in shares:
                 require_locks(linux, points[share], "tried")
