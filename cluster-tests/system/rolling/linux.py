@@ -119,8 +119,9 @@ def programs_lose_nothing(storage: str) -> None:
                 linux.call(programs.STOP.touch)
             ended, waiting = wait([program for share in shares for program in running[share].values()], PATIENCE)
             # A program that has failed keeps its lock, so its error explains why the others wait.
-            errors = [program.exception() for program in ended if program.exception()]
-            assert not waiting, f"{len(waiting)} programs still wait, and others have failed with {errors}:\n{describe_counters(lab, shares)}"
+            for error in filter(None, (program.exception() for program in ended)):
+                print(f"        a program has failed: {error!r}", flush=True)
+            assert not waiting, f"{len(waiting)} programs still wait:\n{describe_counters(lab, shares)}"
             done = {share: {name: program.result() for name, program in running[share].items()} for share in shares}
             for share in shares:
                 require_locks(linux, points[share], "tried")

@@ -15,7 +15,9 @@ Result = TypeVar("Result")
 STOP = Path("/run/stop")
 # Linux' SMB client fails a call with one of these around a reconnect (docs/clients.md).
 KERNEL_FAULTS = (errno.EAGAIN, errno.EHOSTDOWN, errno.ECONNABORTED)
-TRIES_MAX = 3
+# Each failover can fail a call once. A node's turn moves its address four times, and on a busy
+# machine one call can last through several of them.
+TRIES_MAX = 10
 COUNTER_BYTES = 8
 LINES_PER_LOG = 20
 PAUSE_SECONDS = 0.1
@@ -25,13 +27,13 @@ IDLE: dict[Path, int] = {}
 
 def patiently(call: Callable[[], Result], *further_faults: int) -> Result:
     """Repeats a call after a fault of the kernel."""
-    for _ in range(TRIES_MAX - 1):
+    for number in range(1, TRIES_MAX):
         try:
             return call()
         except OSError as error:
             if error.errno not in (*KERNEL_FAULTS, *further_faults):
                 raise
-            print(f"repeating {call!r:.100} after {error!r}", flush=True)
+            print(f"repeating {call!r:.100} after {error!r} in try {number}", flush=True)
             time.sleep(1)
     return call()
 
