@@ -81,7 +81,8 @@ impl Service {
         let pending = self.table.defer_repeat_command(RepeatCommand::NoteDeletion(removal.into()))?;
         tokio::spawn(async move {
             match pending.finish().await {
-                // The session has ended, so the table refuses the deletion too, and needs no record.
+                // The session has ended, so the table refuses the deletion too, and needs no
+                // record.
                 Ok(_) | Err(CallError::Rejected(Rejection::NoSuchSession)) => {}
                 Err(error) => tracing::warn!(%path, %error, "cannot record a removal; its client could repeat it after a failover"),
             }

@@ -253,8 +253,8 @@ impl States {
 
     /// The flags of SEQUENCE that tell the client to find out what it has lost.
     ///
-    /// At the flag for lost opens, Linux checks the files of all its users, and takes each lock that
-    /// it caches under a delegation for lost. So a client with a delegation does not get that flag.
+    /// At the flag for lost opens, Linux checks the files of all its users, and drops each lock
+    /// that it caches under a delegation. So a client with a delegation does not get that flag.
     /// It learns of the loss when it uses the open.
     pub(crate) fn flags(&self) -> u32 {
         const ADMIN_STATE_REVOKED: u32 = 0x20;

@@ -28,10 +28,10 @@ const TAKEN: &str = "another machine answers for it. Remove it there or from the
                      addresses too, set the address's key probe=false";
 pub(super) const PROBING: &str = "the node is asking whether another machine has it";
 
-/// What the node knows of an address's other users.
+/// The result of the probe for another machine with a pool address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// The node has no interface on which it could ask.
+    /// The node has no interface for the address, so it cannot send a probe.
     Unknown,
     /// The first probe is under way.
     Probing,

@@ -37,8 +37,10 @@ impl Share {
             let rights = self.new_file(token, folders, Kind::File, None)?.rights;
             return Ok(rights.uid.zip(rights.gid));
         }
-        let owners = token.uid().map(|uid| (uid, token.gids().first().copied().unwrap_or(NOBODY)));
-        Ok(owners.filter(|_| self.keeps_special_owners()))
+        if !self.keeps_special_owners() {
+            return Ok(None);
+        }
+        Ok(token.uid().map(|uid| (uid, token.gids().first().copied().unwrap_or(NOBODY))))
     }
 
     /// The uid, gid and mode that an NFS client sees. A file without an owner shows that of its

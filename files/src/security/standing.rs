@@ -51,7 +51,8 @@ impl Share {
         if !self.reaches(path) {
             return true;
         }
-        // Each request is checked against the share's lists, so an open may hold more than those allow.
+        // Each request is checked against the share's lists, so an open may hold more than those
+        // allow.
         let needed = holds.difference(AccessMask::SYNCHRONIZE) & self.config().allows(token);
         match self.run(Cost::Long, rights).await {
             // A user who may change the permissions could get any right back.

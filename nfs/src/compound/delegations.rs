@@ -49,7 +49,8 @@ impl Compound {
             return None;
         }
         let mut states = session.client.states.lock();
-        // The client may be checking its files, and would lose a lock under the new delegation.
+        // Linux may be recovering its state after a revoked open. It would then drop a lock that it
+        // caches under the new delegation.
         if states.has_lost_open() {
             return None;
         }

@@ -18,7 +18,8 @@ use super::{Draft, Kind, Record, Refusal, from_hex, hex, key, quoted};
 pub(super) const NOBODY: &str = "S-1-0-0";
 /// The group that needs no record, and its SID.
 pub(super) const ADMINISTRATORS: (&str, &str) = ("administrators", "S-1-5-32-544");
-/// Each list that takes a right away, and the list that does the same without letting anybody in.
+/// Pairs of share keys. The first restricts an account. The second keeps that restriction for the
+/// account's Unix id, and admits nobody.
 pub(super) const RESTRICTIONS: [(&Key, &Key); 3] =
     [(key::DENY, key::DENY), (key::DENY_WRITE, key::DENY_WRITE), (key::READ, key::DENY_WRITE)];
 /// The most warnings about accounts that one change gives.
@@ -65,7 +66,8 @@ impl Draft {
                     record.set_list(key, changed_list(key, record.list(key), How::Take, gone));
                 }
                 // NFS needs no account, so the id of a removed one has to stay restricted.
-                for (from, to) in RESTRICTIONS.iter().filter(|_| before.text(key::NFS).is_some()) {
+                let restrictions = if before.text(key::NFS).is_some() { &RESTRICTIONS[..] } else { &[] };
+                for (from, to) in restrictions {
                     let accounts = before.list(from).iter().filter(is_gone).filter_map(|name| names.get(&case::fold(name)));
                     let listed = before.list(from).iter().map(|name| case::fold(name));
                     let members = listed.filter_map(|group| removed_members.get(&group)).flatten();

@@ -18,8 +18,8 @@ pub(super) struct Setting {
 }
 
 impl Draft {
-    /// Notes the slips of a setting, before the record gets it. `earlier` are the settings before it
-    /// in the same command.
+    /// Notes the slips of a setting, before the record gets it. `earlier` are the settings before
+    /// it in the same command.
     pub(super) fn note_slips(&mut self, record: &Record, setting: &Setting, earlier: &[Setting]) {
         let found = overrides(setting, earlier).into_iter().chain(takes_nothing(record, setting)).chain(joins_patterns(setting));
         for slip in found {

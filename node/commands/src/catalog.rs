@@ -48,7 +48,7 @@ impl Changing {
         }
     }
 
-    /// The same options for another way to the cluster.
+    /// Copies these options, with other endpoints and certificates for the cluster.
     pub(crate) fn through(&self, remote: Remote) -> Changing {
         Changing { remote, ..*self }
     }

@@ -128,7 +128,7 @@ impl Changed {
     }
 }
 
-/// What an operator wants of the catalog.
+/// An operator's request to change the catalog, or to undo a change.
 #[derive(Debug, Clone)]
 pub enum Edit {
     Change(Change),

@@ -162,7 +162,8 @@ impl Volume {
 
     pub(super) fn own_special(&self, file: &OwnedFd, (uid, gid): (Option<u32>, Option<u32>)) -> Result<()> {
         match chownat(file, "", uid.map(Uid::from_raw), gid.map(Gid::from_raw), AtFlags::EMPTY_PATH) {
-            // Windows permissions need no owner on the host, so they work on storage that squashes root.
+            // Windows permissions need no owner on the host, so they work on storage that squashes
+            // root.
             Err(rustix::io::Errno::PERM) if !self.is_unix() => Ok(()),
             changed => changed.map_err(Error::from).and_then(|()| self.confirm_rights(file, (uid, gid), None)),
         }

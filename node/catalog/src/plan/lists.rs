@@ -18,7 +18,7 @@ const BARRED_USERS_MAX: usize = 100;
 /// The pairs of a class of users and a share that a plan judges. Other changes wait meanwhile.
 const COMPARISONS_MAX: usize = 500_000;
 
-/// What a share's lists let a user do.
+/// The access that a share's user lists, such as `allow` and `deny`, give a user.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Level {
     #[default]

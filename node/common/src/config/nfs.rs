@@ -41,7 +41,8 @@ impl Nfs {
         Nfs { listen: SocketAddr::from(([0, 0, 0, 0], 2049)), is_on_demand: false, lease_time: LEASE_TIME, privileged_port: true }
     }
 
-    /// The settings of a node whose file has no `nfs.listen`. It listens on the IP address of its SMB server.
+    /// The settings of a node whose file has no `nfs.listen`. It listens on the IP address of its
+    /// SMB server.
     pub fn beside(smb: SocketAddr) -> Nfs {
         Nfs { listen: SocketAddr::new(smb.ip(), Nfs::example().listen.port()), is_on_demand: true, ..Nfs::example() }
     }

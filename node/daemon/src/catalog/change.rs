@@ -29,7 +29,7 @@ const REPEAT_FOR: Duration = Duration::from_secs(20);
 /// The longest pause before a repeat, in milliseconds.
 const PAUSE_MILLIS_MAX: u64 = 50;
 
-/// What an operator wants of the catalog.
+/// An operator's request to change the catalog, or to undo a change.
 enum Edit {
     Asked(Change),
     /// Takes back the change with this number.
@@ -158,7 +158,7 @@ impl CatalogNode {
         let prepare = |draft: Draft| async {
             let unchanged = draft.clone();
             let (draft, mut drafted) = self.draft(draft, Arc::clone(&edit), &author).await?;
-            let risks = drafted.plan.consent().filter(|_| drafted.outcome.differences_count > 0);
+            let risks = if drafted.outcome.differences_count > 0 { drafted.plan.consent() } else { None };
             drafted.awaits_consent = risks.filter(|risks| asks_first && !dry_run && *risks != consent);
             Ok((if dry_run || drafted.awaits_consent.is_some() { unchanged } else { draft }, drafted))
         };

@@ -296,7 +296,8 @@ impl CatalogNode {
     }
 }
 
-/// Gives a share that loses `permissions=unix` the check of a new share without that key. It blocks.
+/// Gives a share that loses `permissions=unix` the check of a new share without that key. It
+/// blocks.
 fn refuse_exposure(share: &Record, before: Option<&Record>, deadline: Instant) -> Result<(), String> {
     let was_unix = before.is_some_and(|before| before.text(key::PERMISSIONS) == Some("unix"));
     if !was_unix || share.text(key::PERMISSIONS).is_some() {

@@ -14,7 +14,7 @@ use tonic::{Request, Response, Status};
 use super::service::{Answer, Service, described};
 use super::{CatalogNode, aside};
 
-/// What the node knows of a change before it is made.
+/// A change that the node has checked and planned, but not made yet.
 #[derive(Default)]
 pub(super) struct Drafted {
     pub(super) outcome: pb::ChangeCatalogResponse,

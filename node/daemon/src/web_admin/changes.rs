@@ -10,7 +10,8 @@ use super::form::Fields;
 use super::html::{Html, ROWS_MAX, Visit, cells, hidden, html, more, table, warnings};
 use super::records::{PASSWORD_FIELDS, password_inputs};
 
-/// The pages' forms have this field. A program that posts without it gets warnings, and no question.
+/// The pages' forms have this field. A program that posts without it gets warnings, and is not
+/// asked to confirm.
 pub(super) const ASKS_FIRST: &str = "asks";
 /// The field with the risks to which the administrator has agreed.
 const CONSENT: &str = "consent";
