@@ -110,6 +110,12 @@ pub trait Waiter: Debug + Send + Sync {
         false
     }
 
+    /// How the client handles symbolic links.
+    #[doc(hidden)]
+    fn link_view(&self) -> crate::LinkView {
+        crate::LinkView::default()
+    }
+
     /// Set for an SMB client that repeats requests after a failover without marking them.
     #[doc(hidden)]
     fn repeating_client(&self) -> Option<crate::RepeatingClient> {

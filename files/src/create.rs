@@ -6,6 +6,7 @@
 
 mod authorize;
 mod finish;
+mod follow;
 mod grant;
 mod link;
 mod mac;

@@ -69,7 +69,9 @@ pub use shares::{
 };
 pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
 #[doc(hidden)]
-pub use special::{FOLDER_MARK, JUNCTION_MARK, SpecialFile, WINDOWS_TARGET, ea_bytes, reparse_tag};
+pub use special::{
+    FOLDER_MARK, FolderLinks, JUNCTION_MARK, LinkFollower, LinkView, SpecialFile, WINDOWS_TARGET, ea_bytes, reparse_tag,
+};
 #[doc(hidden)]
 pub use storage::{NoRoom, SnapshotFolder, Threads, without_private_characters};
 #[doc(hidden)]

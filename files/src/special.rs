@@ -1,10 +1,17 @@
 //! Special files of the host as SMB clients see them: as reparse points (docs/links.md).
 
+mod target;
+
+use std::sync::Arc;
+
 use ::terms::reparse::{TAG_JUNCTION, TAG_NFS, TAG_SYMLINK};
 use identity::Token;
-use storage::{Attributes, Case, Kind, Name, SmbPath, Special, SpecialKind, Stat};
+use storage::{Attributes, Handle, Kind, Special, SpecialKind, Stat};
 
+pub(crate) use self::target::LastName;
+use crate::error::Result;
 use crate::share::Share;
+use crate::terms::AccessMask;
 
 /// The start of the text of a link whose target is an absolute path of Windows.
 pub const WINDOWS_TARGET: &str = "/??/";
@@ -13,8 +20,47 @@ pub const WINDOWS_TARGET: &str = "/??/";
 pub const FOLDER_MARK: &str = "/";
 /// The end of such a text for a junction.
 pub const JUNCTION_MARK: &str = "/.";
-/// A link counts as a file if it leads through more links than this.
-const LINKS_IN_A_ROW_MAX: usize = 8;
+
+/// How a client handles symbolic links. Its front end chooses the view.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LinkView {
+    /// The side that follows a link inside the share.
+    pub follower: LinkFollower,
+    /// The links that have the attribute of a folder.
+    pub folder_links: FolderLinks,
+    /// A link's size is the length of its text, as in POSIX. Otherwise it is zero.
+    pub has_size_of_text: bool,
+}
+
+/// The side that follows a symbolic link inside the share.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LinkFollower {
+    /// An open stops at the link, and the client continues with the link's text.
+    Client,
+    /// The node opens the target.
+    Node,
+    /// The node opens the target, but deletes nothing behind a link. The client may take a link for
+    /// a folder, so the deletion of a tree would empty the link's target.
+    NodeExceptToDelete,
+}
+
+/// The symbolic links that have the attribute of a folder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FolderLinks {
+    /// No link has it.
+    None,
+    /// A link has it if its text ends in a separator.
+    ByFinalSeparator,
+    /// A link has it if it leads to a folder, or if it was made for a folder outside the share.
+    ByTarget,
+}
+
+impl Default for LinkView {
+    /// The view that MS-SMB2 specifies.
+    fn default() -> LinkView {
+        LinkView { follower: LinkFollower::Client, folder_links: FolderLinks::ByTarget, has_size_of_text: false }
+    }
+}
 
 /// A special file that a client makes or reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +74,16 @@ pub struct SpecialFile {
 impl SpecialFile {
     pub(crate) fn of(special: &Special) -> SpecialFile {
         SpecialFile { kind: special.kind, target: special.target.clone() }
+    }
+
+    /// The text of a link without the mark of a folder or a junction.
+    pub fn unmarked_target(&self) -> &[u8] {
+        self.without_mark(JUNCTION_MARK).or_else(|| self.without_mark(FOLDER_MARK)).unwrap_or(&self.target)
+    }
+
+    /// None unless the text is an absolute path of Windows with this mark.
+    fn without_mark(&self, mark: &str) -> Option<&[u8]> {
+        if self.target.starts_with(WINDOWS_TARGET.as_bytes()) { self.target.strip_suffix(mark.as_bytes()) } else { None }
     }
 }
 
@@ -53,58 +109,68 @@ impl Share {
         config.unix_files && (has_posix_extensions || !config.follow_symlinks)
     }
 
-    /// The attributes of a special file for an SMB client. It blocks.
-    pub(crate) fn stat_of_special(&self, token: &Token, special: &Special, has_posix_extensions: bool) -> storage::Result<Stat> {
-        let is_marked =
-            |mark: &str| special.target.starts_with(WINDOWS_TARGET.as_bytes()) && special.target.ends_with(mark.as_bytes());
-        let (tag, is_folder) = if special.kind != SpecialKind::Symlink {
-            (TAG_NFS, false)
-        } else if has_posix_extensions {
-            (TAG_SYMLINK, false)
-        } else if is_marked(JUNCTION_MARK) {
-            (TAG_JUNCTION, true)
+    /// True if the node follows links for a client with this view. With `follow_symlinks` the
+    /// storage does that instead.
+    pub(crate) fn follows_links_for(&self, view: LinkView) -> bool {
+        view.follower != LinkFollower::Client && self.shows_specials(false)
+    }
+
+    /// The attributes of a special file for an SMB client that has opened it. It blocks.
+    pub(crate) fn stat_of_special(self: &Arc<Self>, token: &Token, special: &Special, view: LinkView) -> Result<Stat> {
+        let target = self.target_for(token, special, view)?;
+        Ok(own_stat(special, view, target.as_ref()))
+    }
+
+    /// The attributes of a special file in a listing. It blocks.
+    ///
+    /// A link that the node follows has its target's sizes and times. Backup programs read as many
+    /// bytes as the listing says, and detect changes by these times.
+    pub(crate) fn listed_stat_of_special(self: &Arc<Self>, token: &Token, special: &Special, view: LinkView) -> Result<Stat> {
+        let target = self.target_for(token, special, view)?;
+        let own = own_stat(special, view, target.as_ref());
+        let Some(target) = target else { return Ok(own) };
+        let with_target = || {
+            if !self.follows_links_for(view) || !self.allowed(token, &target, target.above())?.contains(AccessMask::READ_DATA) {
+                return Ok(own);
+            }
+            let Stat { size, allocated, written, changed, .. } = target.stat()?;
+            Ok(Stat { size, allocated, written, changed, ..own })
+        };
+        match with_target() {
+            // Another client has just deleted the target.
+            Err(storage::Error::NotFound) => Ok(own),
+            stat => Ok(stat?),
+        }
+    }
+
+    /// Opens the target of a link, if the view depends on that and the user can reach it.
+    fn target_for(self: &Arc<Self>, token: &Token, special: &Special, view: LinkView) -> Result<Option<Handle>> {
+        if special.kind == SpecialKind::Symlink && view.folder_links == FolderLinks::ByTarget {
+            self.open_target_of(token, special)
         } else {
-            (TAG_SYMLINK, is_marked(FOLDER_MARK) || self.leads_to_folder(token, special)?)
-        };
-        let (kind, usual) = if is_folder { (Kind::Directory, Attributes::DIRECTORY) } else { (Kind::File, Attributes::ARCHIVE) };
-        let size = if has_posix_extensions { special.stat.size } else { 0 };
-        Ok(Stat { kind, size, allocated: 0, ea_bytes: tag, attributes: usual | Attributes::REPARSE_POINT, ..special.stat })
-    }
-
-    /// True if a link leads to a folder of the share that the user can reach. Windows enters only
-    /// a link that has the attribute of a folder.
-    fn leads_to_folder(&self, token: &Token, link: &Special) -> storage::Result<bool> {
-        use storage::Error::{AccessDenied, InvalidName, NotFound, PathNotFound, TooLong};
-        let resolve = || {
-            let mut next = self.target_of(link, &[]);
-            for _ in 0..LINKS_IN_A_ROW_MAX {
-                let Some(path) = next else { break };
-                let Some((further, behind)) = self.volume.first_special(&path, Case::Ignored)? else {
-                    let is_folder = self.volume.lookup(&path)?.found.is_some_and(|found| found.stat.kind == Kind::Directory);
-                    return if is_folder { self.check_passing(token, &path).map(|()| true) } else { Ok(false) };
-                };
-                next = self.target_of(&further, &path.names()[path.names().len() - behind..]);
-            }
-            Ok(false)
-        };
-        match resolve() {
-            Err(AccessDenied | InvalidName | NotFound | PathNotFound | TooLong) => Ok(false),
-            resolved => resolved,
+            Ok(None)
         }
     }
+}
 
-    /// The path that the text of a link and the names `behind` it give. None if it leaves the
-    /// share.
-    fn target_of(&self, link: &Special, behind: &[Name]) -> Option<SmbPath> {
-        link.target.first().filter(|first| **first != b'/')?;
-        let mut names = link.path.parent()?.seen_from(&self.view.top)?.names().to_vec();
-        for name in link.target.split(|byte| *byte == b'/') {
-            match name {
-                b"" | b"." => {}
-                b".." => drop(names.pop()?),
-                name => names.push(Name::exact(name).ok()?),
-            }
+/// The attributes of the special file itself. `target` is the file or folder that a link leads to.
+fn own_stat(special: &Special, view: LinkView, target: Option<&Handle>) -> Stat {
+    let file = SpecialFile::of(special);
+    let is_junction = view.folder_links == FolderLinks::ByTarget && file.without_mark(JUNCTION_MARK).is_some();
+    let tag = match special.kind {
+        SpecialKind::Symlink if is_junction => TAG_JUNCTION,
+        SpecialKind::Symlink => TAG_SYMLINK,
+        SpecialKind::Pipe | SpecialKind::Socket | SpecialKind::Character(..) | SpecialKind::Block(..) => TAG_NFS,
+    };
+    let is_folder = match view.folder_links {
+        FolderLinks::None => false,
+        FolderLinks::ByFinalSeparator => matches!(file.unmarked_target().last(), Some(b'/' | b'\\')),
+        FolderLinks::ByTarget => {
+            is_junction || file.without_mark(FOLDER_MARK).is_some() || target.is_some_and(|target| target.kind() == Kind::Directory)
         }
-        Some(self.in_volume(SmbPath::default().below(behind).below(&names))).filter(|path| self.reaches(path))
-    }
+    };
+    let kind = if is_folder { Kind::Directory } else { Kind::File };
+    let usual = if is_folder { Attributes::DIRECTORY } else { Attributes::ARCHIVE };
+    let size = if view.has_size_of_text { special.stat.size } else { 0 };
+    Stat { kind, size, allocated: 0, ea_bytes: tag, attributes: usual | Attributes::REPARSE_POINT, ..special.stat }
 }

@@ -78,7 +78,7 @@ pub use state::left_writes::LeftWrites;
 pub use state::{LOCK_BYTES, OPEN_BYTES, OldHandle};
 pub use time::LogTime;
 #[doc(hidden)]
-pub use vocabulary::{OPTION_MAY_BE_ABANDONED, OPTION_MAY_BE_REPEATED, OPTION_POSIX};
+pub use vocabulary::{OPTION_BEHIND_LINK, OPTION_MAY_BE_ABANDONED, OPTION_MAY_BE_REPEATED, OPTION_NAMED_BY_LINK, OPTION_POSIX};
 
 mod anew;
 mod apply;

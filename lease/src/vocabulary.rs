@@ -13,6 +13,7 @@
 //! | a long timeout; a POSIX rename | bits 30 and 29 of CreateOptions |
 //! | an SMB open that follows POSIX; one that its client may abandon | bits 28 and 27 of CreateOptions |
 //! | an open that its client repeats by its path after a failover | bit 26 of CreateOptions |
+//! | an open whose path has a symbolic link on the way; at its end | bits 25 and 24 of CreateOptions |
 //! | a bucket of the catalog | the group of a share with an id from 2^63 |
 
 use std::ops::Deref;
@@ -47,6 +48,13 @@ pub const OPTION_MAY_BE_ABANDONED: u32 = 1 << 27;
 /// Marks an open without a CreateGuid that its client sends again after a failover, as a Mac does.
 #[doc(hidden)]
 pub const OPTION_MAY_BE_REPEATED: u32 = 1 << 26;
+/// Marks an open for which the server has followed a symbolic link to a folder on its path. No rule
+/// of the table reads this bit.
+#[doc(hidden)]
+pub const OPTION_BEHIND_LINK: u32 = 1 << 25;
+/// Like [`OPTION_BEHIND_LINK`], for a link that is the last name of the path.
+#[doc(hidden)]
+pub const OPTION_NAMED_BY_LINK: u32 = 1 << 24;
 const FIRST_BUCKET: u64 = 1 << 63;
 
 /// A server's request under its real name.

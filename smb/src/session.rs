@@ -1,6 +1,7 @@
 //! Sessions and tree connects (MS-SMB2 3.3.1.8, 3.3.1.9).
 
 mod borrowed;
+mod client_kind;
 mod creates;
 mod repeat_window;
 mod slots;
@@ -19,6 +20,8 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use self::borrowed::BorrowedOpens;
+pub(crate) use self::client_kind::ClientKind;
+use self::client_kind::ClientTraits;
 use self::creates::RunningCreates;
 use self::repeat_window::RepeatWindow;
 use self::slots::Slots;
@@ -60,6 +63,7 @@ pub(crate) struct Session {
     pub(crate) usage: Usage,
     /// The capabilities that a Mac was last told of. None for a client that has not asked for Apple's extensions.
     pub(crate) apple: Mutex<Option<AppleCapabilities>>,
+    pub(crate) client_traits: ClientTraits,
     /// The session that the client has lost before this one.
     pub(crate) previous: OnceLock<SessionId>,
     /// Session.ChannelList (MS-SMB2 3.3.1.8).
@@ -183,6 +187,7 @@ impl Session {
             signing_required,
             usage: Usage::default(),
             apple: Mutex::default(),
+            client_traits: ClientTraits::default(),
             previous: OnceLock::new(),
             channels: Mutex::new(BTreeMap::from([(connection.id, channel)])),
             kept_requests: Mutex::new(Some(Vec::new())),

@@ -13,7 +13,7 @@ from harness.host import each, equal, has
 from programs import workloads
 from programs.mounts import ANN, PLAIN, POSIX, with_ann
 
-TARGETS = {"near": "d/f", "folder": "d", "far": "/etc/hosts", "dangling": "../no/such:name.", "up": "../..", "self": "self"}
+TARGETS = {"near": "d/f", "folder": "d", "far": "/etc/hosts", "dangling": "../no/such:name.", "up": "../..", "self": "self", "slash": "d/"}
 
 
 class Site(NamedTuple):
@@ -38,7 +38,7 @@ def links_are_those_of_the_host(site: Site) -> None:
     equal({name: os.readlink(site.host / name) for name in TARGETS}, TARGETS)
     equal({name: site.linux.call(os.readlink, site.two / name) for name in TARGETS}, TARGETS)
     assert (site.host / "pipe").is_fifo()
-    equal(site.run("cd $two; cat near folder/f; find -type l | wc -l; find -type p").split(), ["text", "text", "6", "./pipe"])
+    equal(site.run("cd $two; cat near folder/f; find -type l | wc -l; find -type p").split(), ["text", "text", "7", "./pipe"])
     site.run("touch -h -d @86400 near; mv near moved; ln -sfn d/g folder; echo file >new; mv new far; mv -T up d/f")
     equal((site.host / "moved").lstat().st_mtime, 86400)
     equal([os.readlink(site.host / "folder"), os.readlink(site.host / "d/f"), (site.host / "far").read_text()], ["d/g", "../..", "file\n"])

@@ -14,7 +14,7 @@ use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::share::{Cost, Share};
-use crate::special::SpecialFile;
+use crate::special::{LinkFollower, LinkView, SpecialFile};
 use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions};
 
 /// Linux asks for only these rights when it changes a link itself, and leaves out
@@ -38,11 +38,17 @@ pub enum AtSpecial {
 
 impl Wanted {
     /// True if the client means the special file at the end of its path, and not a link's target.
-    fn means_itself(&self, kind: SpecialKind) -> bool {
-        let is_implied = if kind == SpecialKind::Symlink {
+    pub(super) fn means_itself(&self, kind: SpecialKind, view: LinkView) -> bool {
+        let uses_data = self.desired.intersects(AccessMask::READ_DATA | AccessMask::WRITE_DATA | AccessMask::APPEND_DATA);
+        let is_implied = if kind != SpecialKind::Symlink {
+            !uses_data
+        } else if view.follower == LinkFollower::Client {
             CHANGES_OF_LINUX.contains(self.desired) && !self.options.contains(CreateOptions::DIRECTORY_FILE)
         } else {
-            !self.desired.intersects(AccessMask::READ_DATA | AccessMask::WRITE_DATA | AccessMask::APPEND_DATA)
+            // Libraries delete and rename a link as they do a file or a folder.
+            let changes_name =
+                self.options.contains(CreateOptions::DELETE_ON_CLOSE) || self.desired.contains(AccessMask::DELETE) && !uses_data;
+            changes_name && self.path.stream_name().is_none()
         };
         self.options.contains(CreateOptions::OPEN_REPARSE_POINT) || is_implied && self.disposition == CreateDisposition::Open
     }
@@ -82,7 +88,7 @@ impl Share {
             Err(PathNotFound.into())
         } else if names_behind == 0 && wanted.disposition == CreateDisposition::Create && wanted.path.stream_name().is_none() {
             Err(Exists.into())
-        } else if names_behind > 0 || !wanted.means_itself(special.kind) {
+        } else if names_behind > 0 || !wanted.means_itself(special.kind, caller.waiter.link_view()) {
             Ok(Some(AtSpecial::Stopped { file: SpecialFile::of(&special), names_behind }))
         } else if wanted.path.stream_name().is_some() {
             Err(NotFound.into())
@@ -159,8 +165,10 @@ impl Share {
         }
         let _room = caller.charge(Kept::Open(Kept::path_bytes(&special.path)))?;
         let granted = if wanted.desired.contains(AccessMask::MAXIMUM_ALLOWED) { named | maximal } else { named };
-        let (share, token, is_posix) = (Arc::clone(self), Arc::clone(&caller.token), wanted.has_posix_extensions());
-        let hold = move || Ok((share.volume.hold_special(&special)?, share.stat_of_special(&token, &special, is_posix)?, special));
+        let share = Arc::clone(self);
+        let token = Arc::clone(&caller.token);
+        let view = caller.waiter.link_view();
+        let hold = move || Ok((share.volume.hold_special(&special)?, share.stat_of_special(&token, &special, view)?, special));
         let ((handle, stat, special), _descriptors) = caller.run_opening(self, Cost::Short, hold).await?;
         let mut open = Open::new(caller.service.next_look(), self, Arc::new(handle), granted, wanted.options);
         if let Some(version) = &self.view.version {

@@ -29,6 +29,9 @@ impl Open {
             return Ok(());
         }
         self.require(AccessMask::DELETE)?;
+        if delete {
+            self.check_deletion_through_link(caller)?;
+        }
         if self.special.is_some() {
             self.set_deleting(delete);
             return Ok(());
@@ -66,11 +69,16 @@ impl Open {
     async fn check_deletable(&self, caller: &mut Caller<'_>, even_read_only: bool) -> Result<()> {
         // A directory has to be read, and may be large.
         let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
+        let sees_specials = share.shows_specials(self.has_posix_extensions());
         let known = self.run(caller, Cost::short_if(self.kind() == Kind::File), move |handle| {
             share.check_unlink(&token, handle)?;
             let stat = handle.stat()?;
             let empty =
                 handle.kind() == Kind::File || handle.is_empty()? || super::hidden::clear_vetoed(&share, &token, handle, false)?;
+            if !empty {
+                // The client's answer does not depend on the log.
+                handle.log_if_looks_empty(sees_specials).ok();
+            }
             Ok((stat, empty, handle.path().is_root() && handle.stream_name().is_none()))
         });
         let (stat, empty, root) = known.await?;

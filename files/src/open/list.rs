@@ -12,6 +12,7 @@ use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::notify::Watch;
 use crate::share::{Cost, Share};
+use crate::special::LinkView;
 use crate::terms::{AccessMask, CompletionFilter};
 
 /// What is listed where the client names no pattern.
@@ -83,11 +84,11 @@ impl Open {
                 return Err(error);
             }
         };
-        let is_posix = self.has_posix_extensions();
-        listing.show_specials(share.shows_specials(is_posix));
+        let links = caller.waiter.link_view();
+        listing.show_specials(share.shows_specials(self.has_posix_extensions()));
         let listed = self.run(caller, cost, move |handle| {
             listing.look_ahead(!single);
-            let filled = fill(&Viewer { share: &share, token: &token, is_posix }, handle, &mut listing, single, |entry, name| {
+            let filled = fill(&Viewer { share: &share, token: &token, links }, handle, &mut listing, single, |entry, name| {
                 push(&mut page, handle, (entry, name))
             });
             listing.look_ahead(false);
@@ -136,15 +137,15 @@ fn begin(kept: Option<Listing>, request: &ListRequest) -> Result<(Listing, bool)
 
 /// The client that lists a folder.
 struct Viewer<'a> {
-    share: &'a Share,
+    share: &'a Arc<Share>,
     token: &'a Token,
-    is_posix: bool,
+    links: LinkView,
 }
 
 impl Viewer<'_> {
     /// The entry as the client sees it. None if it is hidden from that client, or has gone.
-    fn view_of(&self, folder: &Handle, entry: Entry, name: Option<&Name>) -> storage::Result<Option<Entry>> {
-        let Viewer { share, token, is_posix } = *self;
+    fn view_of(&self, folder: &Handle, entry: Entry, name: Option<&Name>) -> Result<Option<Entry>> {
+        let Viewer { share, token, links } = *self;
         let Some(name) = name.filter(|_| crate::reparse_tag(&entry.stat).is_some()) else {
             return Ok(super::hidden::is_listed(share, token, folder, &entry.name)?.then_some(entry));
         };
@@ -154,11 +155,13 @@ impl Viewer<'_> {
             && !share.inherited_rights(token, &folder.with_above_now()?).contains(AccessMask::READ_DATA);
         match folder.entry(name) {
             _ if is_unreadable || share.vetoes(&name.host_text()) => Ok(None),
-            Ok(Object::Special(special)) => Ok(Some(Entry { stat: share.stat_of_special(token, &special, is_posix)?, ..entry })),
+            Ok(Object::Special(special)) => {
+                Ok(Some(Entry { stat: share.listed_stat_of_special(token, &special, links)?, ..entry }))
+            }
             // Another client has just put a file in the link's place.
             Ok(Object::File(file)) => self.view_of(folder, Entry { id: file.id(), stat: file.stat()?, ..entry }, None),
             Err(storage::Error::NotFound) => Ok(None),
-            Err(error) => Err(error),
+            Err(error) => Err(error.into()),
         }
     }
 }

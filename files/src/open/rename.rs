@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use identity::Token;
 use lease::FileKey;
-use storage::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty};
+use storage::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty, PathNotFound};
 use storage::{Attributes, Case, Handle, Kind, Link, Relocation, SmbPath};
 use tenure_boxed::boxed;
 
@@ -42,11 +42,23 @@ impl Open {
         if self.is_stream() {
             return Err(InvalidParameter.into());
         }
+        self.refuse_if_named_by_link()?;
         let path = self.new_path(caller, path).await?;
-        // A longer path takes more memory, on this node and in the table.
-        let grows = Kept::path_bytes(&path) > Kept::path_bytes(&self.handle.path());
-        let _room = if grows { Some(Box::pin(caller.reserve_for_open(&path)).await?) } else { None };
-        self.relocate(caller, &NewName { path, replaces: replace, is_link: false }).await.inspect(|()| caller.hold(self))
+        self.relocate_through_links(caller, NewName { path, replaces: replace, is_link: false })
+            .await
+            .inspect(|()| caller.hold(self))
+    }
+
+    /// Renames or links the file. It looks for symbolic links on the new path only after a failure,
+    /// so that other paths cost no further lookup.
+    async fn relocate_through_links(&self, caller: &mut Caller<'_>, asked: NewName) -> Result<()> {
+        let result = self.relocate(caller, &asked).await;
+        if matches!(result, Err(Error::File(AccessDenied | PathNotFound)))
+            && let Some(path) = Box::pin(self.share.follow_links_toward(caller, &asked.path)).await?
+        {
+            return Box::pin(self.relocate(caller, &NewName { path, ..asked })).await;
+        }
+        result
     }
 
     /// Renames or links the file, and starts again while other clients change the two names.
@@ -54,6 +66,9 @@ impl Open {
         if asked.path.stream().is_some() || self.share.is_top(&asked.path) || self.is_stream() {
             return Err(InvalidParameter.into());
         }
+        // A longer path takes more memory, on this node and in the table.
+        let grows = !asked.is_link && Kept::path_bytes(&asked.path) > Kept::path_bytes(&self.handle.path());
+        let _room = if grows { Some(Box::pin(caller.reserve_for_open(&asked.path)).await?) } else { None };
         // Linux renames a name, not a file. So of two clients that rename one name, only one may
         // succeed.
         let is_by_name = !asked.is_link && caller.waiter.request_key().is_some();
@@ -143,7 +158,7 @@ impl Open {
         self.check_linking(&caller.token)?;
         caller.enter(&self.share)?;
         let path = self.share.spelled(caller, path).await?;
-        self.relocate(caller, &NewName { path, replaces: replace, is_link: true }).await
+        self.relocate_through_links(caller, NewName { path, replaces: replace, is_link: true }).await
     }
 
     /// Looks at both names. The client has to be allowed to make such a file there, and to delete the file that has the name.
@@ -224,6 +239,8 @@ fn may_put(
         }
         share.check_unlink(token, &target)?;
         if (file.kind(), target.kind()) == (Kind::Directory, Kind::Directory) && !target.is_empty()? {
+            // The client's answer does not depend on the log.
+            target.log_if_looks_empty(share.shows_specials(false)).ok();
             return Err(NotEmpty);
         }
     }

@@ -158,6 +158,7 @@ impl Open {
     pub fn check_reparse_change(&self, caller: &Caller<'_>) -> Result<()> {
         self.require_any(AccessMask::WRITE_DATA | AccessMask::WRITE_ATTRIBUTES)?;
         self.require_writable(caller)?;
+        self.refuse_if_named_by_link()?;
         if self.deletes() {
             return Err(Error::Rejected(Rejection::DeletePending));
         }

@@ -24,6 +24,11 @@ pub(crate) struct Version {
 }
 
 impl Version {
+    /// The path in the snapshot for one of the live volume. None if the snapshot does not cover it.
+    pub(crate) fn path_in_snapshot(&self, path: &SmbPath) -> Option<SmbPath> {
+        path.seen_from(&self.folder)
+    }
+
     /// The path in the live volume for one in the snapshot.
     pub(crate) fn live_path(&self, path: SmbPath) -> SmbPath {
         path.below(&self.folder)
@@ -93,7 +98,7 @@ impl Share {
     }
 
     fn on_snapshot(self: &Arc<Self>, volume: Volume, version: Version, path: &SmbPath) -> storage::Result<(Share, SmbPath)> {
-        let path = path.seen_from(&version.folder).ok_or(storage::Error::NotFound)?;
+        let path = version.path_in_snapshot(path).ok_or(storage::Error::NotFound)?;
         let top = self.view.top.get(version.folder.len()..).unwrap_or_default().to_vec();
         let view = View { version: Some(version), ..self.view.for_versions(top) };
         // Nothing changes in a snapshot, so its watchers hear nothing.

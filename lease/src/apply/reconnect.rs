@@ -95,6 +95,13 @@ impl State {
         Some((file.key().clone(), paths))
     }
 
+    /// The CreateOptions of the open that a reconnect names.
+    #[doc(hidden)]
+    pub fn options_for_reconnect(&self, asked: &Reconnect) -> Option<u32> {
+        let (file, open) = self.adrift(asked)?;
+        Some(file.handle(open.id)?.options)
+    }
+
     fn reconnectable(&self, client: ClientGuid, asked: &Reconnect) -> Result<(FileKey, OpenId), Rejection> {
         let Some((file, open)) = self.adrift(asked) else {
             let is_lost = asked.open.is_some_and(|open| self.has_lost(client, open));

@@ -54,12 +54,16 @@ fn answer_as_done(context: &mut Context, out: &mut Vec<u8>) {
     without_file(FileId::default()).encode(out);
 }
 
-/// The share as this request sees it. It also notes whether the request uses the POSIX extensions.
+/// The share as this request sees it. It also notes the kind of the client, and whether the request
+/// uses the POSIX extensions.
 fn share_for(context: &mut Context, request: &CreateRequest<'_>) -> Result<Arc<Share>, NtStatus> {
     let tree = context.tree()?;
     let (share, is_negotiated) = (tree.share()?, context.connection.negotiated().is_some_and(|negotiated| negotiated.posix));
     context.posix = is_negotiated && wire::posix::requested_mode(&request.contexts).map_err(malformed)?.is_some();
     if !context.posix {
+        if let Some(negotiated) = context.connection.negotiated() {
+            context.session()?.client_traits.note_create(negotiated, &request.contexts);
+        }
         return Ok(Arc::clone(share));
     }
     if !share.config().unix_files {

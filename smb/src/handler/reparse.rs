@@ -29,7 +29,13 @@ pub(super) fn to_host(buffer: &[u8], place: Place<'_>) -> Result<SpecialFile, Nt
         names.map(without_private_characters).collect::<Vec<_>>().join("/")
     };
     let target = match ReparsePoint::decode(buffer).map_err(|_| invalid)?.ok_or(NtStatus::IO_REPARSE_TAG_NOT_HANDLED)? {
-        ReparsePoint::Symlink { target, is_relative } => link_text(with_slashes(&target), is_relative, place),
+        // Linux 7.2.7 overwrites the start of an absolute target with a part of Windows' prefix.
+        ReparsePoint::Symlink { target, .. } if target.starts_with(r"\??") && !target.starts_with(r"\??\") => return Err(invalid),
+        // A target with a leading slash is an absolute path of POSIX, but smbclient marks it as
+        // relative.
+        ReparsePoint::Symlink { target, is_relative } => {
+            link_text(with_slashes(&target), is_relative && !target.starts_with('/'), place)
+        }
         ReparsePoint::Junction(_) if place.kind == Kind::File => return Err(NtStatus::NOT_A_DIRECTORY),
         ReparsePoint::Junction(target) => {
             Some(with_slashes(&target)).filter(|text| text.starts_with(WINDOWS_TARGET)).ok_or(invalid)? + JUNCTION_MARK
@@ -63,9 +69,7 @@ fn link_text(target: String, is_relative: bool, place: Place<'_>) -> String {
 /// The reparse point for a special file. A junction is a symbolic link here.
 pub(super) fn of_host(file: &SpecialFile, is_posix: bool) -> ReparsePoint {
     let text = String::from_utf8_lossy(&file.target);
-    let unmarked =
-        text.strip_suffix(JUNCTION_MARK).or_else(|| text.strip_suffix(FOLDER_MARK)).filter(|_| text.starts_with(WINDOWS_TARGET));
-    let target = if is_posix { text.to_string() } else { unmarked.unwrap_or(&text).replace('/', "\\") };
+    let target = if is_posix { text.to_string() } else { String::from_utf8_lossy(file.unmarked_target()).replace('/', "\\") };
     match file.kind {
         SpecialKind::Symlink => ReparsePoint::Symlink { target, is_relative: !text.starts_with('/') },
         SpecialKind::Pipe => ReparsePoint::Pipe,

@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use files::budget::Memory;
-use files::{Open, Origin, Purpose, RepeatingClient, Share, TooManyWaiting, Waiter};
+use files::{LinkView, Open, Origin, Purpose, RepeatingClient, Share, TooManyWaiting, Waiter};
 use lease::OpenId;
 use tokio_util::sync::CancellationToken;
 
 use super::Context;
 use crate::limits::Refusal;
+use crate::session::ClientKind;
 use crate::wire::{Command, NtStatus};
 
 /// How often a request that has not begun looks whether its share answers again.
@@ -92,6 +93,17 @@ impl Waiter for Context {
 
     fn has_posix_extensions(&self) -> bool {
         self.posix
+    }
+
+    fn link_view(&self) -> LinkView {
+        let kind = if self.posix {
+            ClientKind::Posix
+        } else if self.is_mac() {
+            ClientKind::Mac
+        } else {
+            self.session.as_ref().map_or(ClientKind::Library, |session| session.client_traits.kind())
+        };
+        kind.link_view()
     }
 
     fn repeating_client(&self) -> Option<RepeatingClient> {

@@ -7,6 +7,7 @@ use storage::Attributes;
 
 use super::ask;
 use crate::caller::{Caller, Purpose};
+use crate::create::follow::THROUGH_LINK;
 use crate::create::resolve::Target;
 use crate::create::{Created, Wanted};
 use crate::error::{Error, Result};
@@ -25,7 +26,9 @@ pub(in crate::create) async fn open(
     let could_reclaim_rights =
         target.rights.maximal.contains(target.rights.granted) && !wanted.attributes.contains(Attributes::READONLY);
     // The reconnect of macOS 12 does not repeat the share mode.
-    let could_reclaim = could_reclaim_rights && (wanted.share_access == ShareAccess::all() || !caller.waiter.is_mac());
+    let could_reclaim_sharing = wanted.share_access == ShareAccess::all() || !caller.waiter.is_mac();
+    // A reclaim finds the file by the client's path, and a link on that can change.
+    let could_reclaim = could_reclaim_rights && could_reclaim_sharing && !wanted.options.intersects(THROUGH_LINK);
     let answers_early = caller.service.answers_early(&share.config());
     // Another name of a linked file may lie in a folder that this node does not have.
     if !answers_early || target.linked || wanted.is_of_nfs() || wanted.durable.is_some() && !could_reclaim {

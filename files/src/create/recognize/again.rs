@@ -14,6 +14,7 @@ use crate::budget::Kept;
 use crate::caller::Caller;
 use crate::create::Created;
 use crate::create::authorize::maximal;
+use crate::create::follow::THROUGH_LINK;
 use crate::create::wanted::OF_LINUX;
 use crate::error::{Error, Result};
 use crate::open::Open;
@@ -88,7 +89,7 @@ impl Share {
         let request = Reconnect { session: caller.session, open, file, create_guid, persistent, lease };
         // Linux sets the persistent flag whenever it has asked for persistence, even in vain.
         let is_persistent = persistent && self.config().continuously_available;
-        if path.is_none() && !is_persistent && self.volume.mount().is_of_ceph() {
+        if found.is_none() && !is_persistent && self.volume.mount().is_of_ceph() {
             await_old_mount(caller, self, request.clone()).await?;
         }
         let mut reconnected = caller.service.table.reconnect(request.clone()).await;
@@ -136,7 +137,7 @@ impl Share {
     }
 }
 
-/// Opens the file of a reconnect that names no path, while the table still keeps the open.
+/// Opens the file of a reconnect whose path has led to none, while the table still keeps the open.
 ///
 /// On CephFS that waits until the client's old mount has stored the file. If that mount is evicted
 /// instead, only the opens that the table still keeps are marked as damaged (docs/outages.md).
@@ -155,13 +156,18 @@ async fn await_old_mount(caller: &mut Caller<'_>, share: &Share, request: Reconn
 /// or may not have been made at all.
 async fn file_known_as(caller: &Caller<'_>, request: &Reconnect, path: &SmbPath) -> Result<Option<FileKey>> {
     let (Some(near), request) = (&caller.service.near, request.clone()) else { return Ok(None) };
-    let known = near.read_newest(move |state| state.paths_for_reconnect(&request)).await.ok_or(Error::Unavailable)?;
+    let read = move |state: &lease::State| state.paths_for_reconnect(&request).zip(state.options_for_reconnect(&request));
+    let Some(((file, paths), options)) = near.read_newest(read).await.ok_or(Error::Unavailable)? else { return Ok(None) };
+    if options & THROUGH_LINK.bits() != 0 {
+        // The table has only the file's real path, and the link may lead elsewhere by now.
+        return Ok(Some(file));
+    }
     let is_meant = |known: &Arc<str>| {
         let Ok(known) = SmbPath::parse(known) else { return false };
         let same_stream = known.stream_name().map(|name| fold(name.as_str())) == path.stream_name().map(|name| fold(name.as_str()));
         same_stream && known.base().seen_from(path.names()).is_some_and(|rest| rest.is_root())
     };
-    Ok(known.filter(|(_, paths)| paths.iter().any(is_meant)).map(|(file, _)| file))
+    Ok(paths.iter().any(is_meant).then_some(file))
 }
 
 /// Opens the file, unless the session has it open or the request has `found` it. The open keeps the rights that it was granted, as far as its share still allows them.

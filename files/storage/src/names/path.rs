@@ -102,8 +102,10 @@ impl SmbPath {
         SmbPath::of_names(self.names.clone(), Some(stream.clone()))
     }
 
-    /// This path with its names in another spelling.
-    pub(crate) fn with_names(self, names: Vec<Name>) -> SmbPath {
+    /// This path with other names. It keeps its stream part.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_names(self, names: Vec<Name>) -> SmbPath {
         SmbPath { names, ..self }
     }
 

@@ -67,12 +67,7 @@ impl Handle {
     /// # Errors
     /// [`Error::NotDirectory`].
     pub fn is_empty(&self) -> Result<bool> {
-        let empty = self.as_directory()?.is_empty()?;
-        if !empty {
-            // The client's answer does not depend on the log.
-            self.log_if_looks_empty().ok();
-        }
-        Ok(empty)
+        self.as_directory()?.is_empty()
     }
 }
 

@@ -6,6 +6,7 @@
 use std::ffi::CString;
 use std::os::fd::AsFd;
 use std::os::unix::ffi::OsStrExt;
+use std::path::PathBuf;
 
 use lease::FileId;
 
@@ -64,6 +65,12 @@ impl Volume {
             lock.finish();
         }
         Ok(parent.id)
+    }
+
+    /// The absolute path of the root on this host, without symbolic links.
+    #[doc(hidden)]
+    pub fn real_path(&self) -> Result<PathBuf> {
+        Ok(path_of(self.root_fd()).read_link()?)
     }
 
     /// The names from the root to an open file, as the kernel has them now. None if the file is outside the share.

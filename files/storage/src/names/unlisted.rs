@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 
 use super::directory;
 use super::name::Name;
+use super::open::kind_of;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::identity;
@@ -32,14 +33,18 @@ impl Handle {
         }
     }
 
-    /// Logs why this folder cannot be deleted, if clients see nothing in it. SMB can only tell them that it is not empty.
-    pub(crate) fn log_if_looks_empty(&self) -> Result<()> {
+    /// Logs why this folder cannot be deleted, if the client sees nothing in it. SMB can only tell
+    /// the client that the folder is not empty.
+    #[doc(hidden)]
+    pub fn log_if_looks_empty(&self, sees_specials: bool) -> Result<()> {
         let (folder, mut first) = (self.as_directory()?, None);
         for name in directory::names(&folder, Name::file)? {
             let name = name?;
             let facts = identity::facts_at(&folder, &name)?;
             let why = if folder.hides(&name) {
                 "it is the hidden folder of another share, or a control folder of the file system"
+            } else if sees_specials && kind_of(&facts).is_err() {
+                return Ok(());
             } else if self.volume.look_at(&folder, self.id, &name, &facts) == Err(Error::AccessDenied) {
                 self.why_left_out(&facts)
             } else {

@@ -5,7 +5,7 @@ use std::time::UNIX_EPOCH;
 
 use files::FileError::{AccessDenied, Exists, NotFound, PathNotFound};
 use files::posix::SpecialKind;
-use files::{AtSpecial, Created, Error, Kind, Share, SpecialFile, Waiter as _, Wanted};
+use files::{AtSpecial, Created, Error, Kind, LinkFollower, Share, SpecialFile, Waiter as _, Wanted};
 
 use super::check::check;
 use crate::handler::names;
@@ -13,9 +13,11 @@ use crate::handler::reparse::{self, Place};
 use crate::ntstatus::status;
 use crate::request::Context;
 use crate::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest};
+use crate::wire::info::FileClass;
 use crate::wire::ioctl::{IS_FSCTL, IoctlRequest, codes};
 use crate::wire::reparse::ReparsePoint;
-use crate::wire::{Command, FileTime, NtStatus};
+use crate::wire::set_info::SetInfoRequest;
+use crate::wire::{Command, FileTime, HeaderFlags, NtStatus};
 
 /// The most tries of an open whose name other clients give to files and links by turns.
 const TRIES_MAX: usize = 2;
@@ -55,20 +57,78 @@ impl From<Error> for Refused {
     }
 }
 
+/// A CREATE, and the place that its symbolic links lead to.
+#[derive(Clone, Copy)]
+struct Asked<'a> {
+    request: &'a CreateRequest<'a>,
+    /// The second of the previous version that it names.
+    version: Option<i64>,
+    /// The request with its links resolved, once the node has followed them.
+    followed: Option<&'a Wanted>,
+}
+
+impl Asked<'_> {
+    fn wanted(self, context: &Context) -> Result<Wanted, NtStatus> {
+        self.followed.cloned().map_or_else(|| check(context, self.request), Ok)
+    }
+}
+
+/// Opens the path as the client has sent it. The node looks for links only after that has failed,
+/// so that a path without links costs no further lookup.
 pub(super) async fn open(context: &mut Context, share: &Arc<Share>, request: &CreateRequest<'_>) -> Result<Created, Refused> {
-    let mut wanted = check(context, request)?;
     let version = request.contexts.timewarp.map(|time| seconds_of(time).ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)).transpose()?;
+    let asked = Asked { request, version, followed: None };
+    // The table has the first try of a replay under its resolved path.
+    if context.header.flags.contains(HeaderFlags::REPLAY)
+        && let Some(created) = Box::pin(open_through_links(context, share, asked)).await?
+    {
+        return Ok(created);
+    }
+    match open_path(context, share, asked).await {
+        Err(at_link @ Refused::AtLink { .. }) => Box::pin(open_through_links(context, share, asked)).await?.ok_or(at_link),
+        opened => opened,
+    }
+}
+
+/// None if the node follows no link for this request.
+async fn open_through_links(context: &mut Context, share: &Arc<Share>, asked: Asked<'_>) -> Result<Option<Created>, Refused> {
+    let wanted = asked.wanted(context)?;
+    // The node would refuse this deletion. After a stop at the link, a library that follows links
+    // itself can still delete the file by its real path.
+    if context.link_view().follower == LinkFollower::NodeExceptToDelete && is_compound_deletion(context, &wanted) {
+        return Ok(None);
+    }
+    let Some(followed) = share.follow_links(&mut context.caller()?, wanted, asked.version).await? else { return Ok(None) };
+    context.forget_audited();
+    match open_path(context, share, Asked { followed: Some(&followed), ..asked }).await {
+        // Another client has just put a link on the resolved path, which this client does not know.
+        Err(Refused::AtLink { .. }) => Ok(None),
+        opened => opened.map(Some),
+    }
+}
+
+/// True if a compound opens a file with the right to delete it, and sets anything but its name.
+fn is_compound_deletion(context: &Context, wanted: &Wanted) -> bool {
+    let Some((Command::SetInfo, message)) = &context.next else { return false };
+    let renames = SetInfoRequest::decode(message).is_ok_and(|set| set.class == FileClass::Rename.code());
+    wanted.desired.contains(AccessMask::DELETE) && !renames
+}
+
+/// Opens a path without following a link.
+async fn open_path(context: &mut Context, share: &Arc<Share>, asked: Asked<'_>) -> Result<Created, Refused> {
+    let Asked { request, version, .. } = asked;
+    let mut wanted = asked.wanted(context)?;
     let mut opened = match (version, announced_special(context, share, &wanted)) {
         (Some(seconds), _) => share.open_version(&mut context.caller()?, wanted, seconds).await,
         (None, Some(file)) => Box::pin(make_special(context, share, wanted, file)).await?,
-        (None, None) => open_file(context, share, request, wanted).await?,
+        (None, None) => open_file(context, share, asked, wanted).await?,
     };
     for tries in 0..TRIES_MAX {
         // The service fails with one of these errors at a special file.
         if !matches!(opened, Err(Error::File(AccessDenied | PathNotFound | Exists))) || !share.shows_specials(context.posix) {
             break;
         }
-        wanted = check(context, request)?;
+        wanted = asked.wanted(context)?;
         let at_last_name = Error::File(if context.posix { Exists } else { AccessDenied });
         let may_have_gone =
             version.is_none() && wanted.disposition != CreateDisposition::Create && opened.as_ref().err() == Some(&at_last_name);
@@ -82,7 +142,7 @@ pub(super) async fn open(context: &mut Context, share: &Arc<Share>, request: &Cr
             // Another client may have deleted or replaced a special file between the two lookups.
             Ok(None) | Err(Error::File(NotFound)) if may_have_gone && tries + 1 < TRIES_MAX => {
                 context.forget_audited();
-                opened = Box::pin(open_file(context, share, request, wanted)).await?;
+                opened = Box::pin(open_file(context, share, asked, wanted)).await?;
             }
             Ok(None) => break,
             Err(error) => return Err(error.into()),
@@ -131,7 +191,7 @@ async fn make_special(
 async fn open_file(
     context: &mut Context,
     share: &Arc<Share>,
-    request: &CreateRequest<'_>,
+    asked: Asked<'_>,
     wanted: Wanted,
 ) -> Result<files::Result<Created>, NtStatus> {
     context.begin_opening(wanted.lease.map(|lease| lease.key))?;
@@ -146,20 +206,20 @@ async fn open_file(
     let may_be_unflagged = wanted.create_guid().is_some() && !wanted.replay && context.is_mac() && context.is_of_returned_client();
     let error = match share.open(&mut context.caller()?, wanted).await {
         Err(Error::File(Exists) | Error::Rejected(lease::Rejection::DuplicateObjectId)) if may_be_unflagged => {
-            let wanted = Wanted { replay: true, ..check(context, request)? };
+            let wanted = Wanted { replay: true, ..asked.wanted(context)? };
             return Ok(Box::pin(share.open(&mut context.caller()?, wanted)).await);
         }
         Err(error @ (Error::File(Exists) | Error::Rejected(lease::Rejection::KeyOnOtherFile))) => error,
         opened => return Ok(opened),
     };
-    let (wanted, may_be_repeat, is_posix) = (check(context, request)?, context.may_be_repeat(), context.posix);
+    let (wanted, may_be_repeat, is_posix) = (asked.wanted(context)?, context.may_be_repeat(), context.posix);
     let caller = &mut context.caller()?;
     Ok(if error == Exists.into() && may_be_repeat {
         share.open_as_repeat(caller, wanted).await
     } else if error == Exists.into() {
         share.void_mark(caller, wanted).await.and(Err(error))
-    } else if is_posix {
-        // The name has gone to another file, and Linux still has the old one open under this key.
+    } else if is_posix || asked.followed.is_some() {
+        // The path leads to another file now. The client still has the old one open under this key.
         share.open(caller, Wanted { lease: None, ..wanted }).await
     } else {
         Err(error)

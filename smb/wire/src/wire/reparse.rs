@@ -11,6 +11,8 @@ pub const HEADER_BYTES: usize = 8;
 /// MAXIMUM_REPARSE_DATA_BUFFER_SIZE
 const BYTES_MAX: usize = 16 << 10;
 const WHAT: &str = "a reparse point";
+/// IO_REPARSE_TAG_AF_UNIX, with which Windows and Linux 7.2 make a socket.
+const TAG_SOCKET: u32 = 0x8000_0023;
 /// SYMLINK_FLAG_RELATIVE
 const RELATIVE: u32 = 1;
 
@@ -50,7 +52,7 @@ pub fn split(buffer: &[u8]) -> Result<(u32, &[u8]), WireError> {
 }
 
 impl ReparsePoint {
-    /// Reads a reparse buffer. None for any other tag than the three of this module.
+    /// Reads a reparse buffer. None for any other tag than those of this module.
     pub fn decode(buffer: &[u8]) -> Result<Option<ReparsePoint>, WireError> {
         let (tag, data) = split(buffer)?;
         let (short, long) = (|at| array(data, at).map(u16::from_le_bytes), |at| array(data, at).map(u32::from_le_bytes));
@@ -59,6 +61,7 @@ impl ReparsePoint {
         Ok(Some(match tag {
             TAG_SYMLINK => ReparsePoint::Symlink { target: substitute(12)?, is_relative: long(8)? & RELATIVE != 0 },
             TAG_JUNCTION => ReparsePoint::Junction(substitute(8)?),
+            TAG_SOCKET => ReparsePoint::Socket,
             TAG_NFS => match &array(data, 0)? {
                 b"LNK\x01\0\0\0\0" => ReparsePoint::NfsSymlink(text::decode(rest(8)?, WHAT)?),
                 b"FIFO\0\0\0\0" => ReparsePoint::Pipe,
@@ -73,14 +76,15 @@ impl ReparsePoint {
 
     /// The reparse buffer.
     pub fn encode(&self) -> Vec<u8> {
-        self.encode_with(0)
+        self.encode_with(0, 1)
     }
 
-    /// An error response has the length of the unparsed path in place of the reserved bytes.
-    fn encode_with(&self, unparsed_bytes: u16) -> Vec<u8> {
+    /// An error response has the length of the unparsed path in place of the reserved bytes. Zeros
+    /// fill the data up to a multiple of `alignment`.
+    fn encode_with(&self, unparsed_bytes: u16, alignment: usize) -> Vec<u8> {
         let nfs = |kind: &[u8], data: &[u8]| (TAG_NFS, [kind, &[0; 4], data].concat());
         let device = |major: &u32, minor: &u32| [major.to_le_bytes(), minor.to_le_bytes()].concat();
-        let (tag, data) = match self {
+        let (tag, mut data) = match self {
             ReparsePoint::Symlink { target, is_relative } => {
                 (TAG_SYMLINK, names(target, &u32::from(*is_relative).to_le_bytes(), &[]))
             }
@@ -91,6 +95,7 @@ impl ReparsePoint {
             ReparsePoint::Character(major, minor) => nfs(b"CHR\0", &device(major, minor)),
             ReparsePoint::Block(major, minor) => nfs(b"BLK\0", &device(major, minor)),
         };
+        data.resize(data.len().next_multiple_of(alignment), 0);
         [&tag.to_le_bytes()[..], &length::<u16>(data.len()).to_le_bytes(), &unparsed_bytes.to_le_bytes(), &data].concat()
     }
 
@@ -98,7 +103,10 @@ impl ReparsePoint {
     /// request's path. Dialect 3.1.1 has the data `in_context`.
     pub fn encode_error(&self, unparsed: &str, in_context: bool, message: &mut Vec<u8>) {
         let size = |bytes: &[u8]| length::<u32>(bytes.len()).to_le_bytes();
-        let tagged = [&b"SYML"[..], &self.encode_with(length(text::length(unparsed)))].concat();
+        // go-smb2 needs an error context whose length is a multiple of 8. Samba and smbprotocol
+        // refuse padding behind the context, so the padding is a part of the link's data.
+        let alignment = if in_context { 8 } else { 1 };
+        let tagged = [&b"SYML"[..], &self.encode_with(length(text::length(unparsed)), alignment)].concat();
         let mut data = [&size(&tagged)[..], &tagged].concat();
         if in_context {
             data = [&size(&data)[..], &[0; 4], &data].concat();
@@ -119,6 +127,16 @@ fn names(target: &str, flags: &[u8], ending: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::ReparsePoint;
+
+    #[test]
+    fn an_error_context_is_padded_whatever_the_length_of_the_target() {
+        for (target, context_bytes, padded_bytes) in [("a", 32, 40), ("ab", 40, 48)] {
+            let mut message = Vec::new();
+            ReparsePoint::Symlink { target: target.into(), is_relative: true }.encode_error("", true, &mut message);
+            assert!(message.starts_with(&[9, 0, 1, 0, padded_bytes, 0, 0, 0, context_bytes]));
+            assert_eq!(message.split_off(8).len(), usize::from(padded_bytes));
+        }
+    }
 
     #[test]
     fn each_kind_is_read_back_and_no_part_of_it_is_accepted() {

@@ -309,7 +309,12 @@ impl Listing {
     pub fn push_for_mac(&mut self, entry: &DirectoryEntry, finder: &FinderEntry, capabilities: AppleCapabilities) -> bool {
         let mut bytes = entry.encode(self.class);
         if self.class == DirectoryClass::IdBoth {
-            bytes.iter_mut().skip(FINDER_AT).zip(finder_bytes(finder, capabilities)).for_each(|(place, byte)| *place = byte);
+            // Finder's data begins with the rights, in the field EaSize. A reparse point keeps its
+            // tag there, because a Mac recognises a link only by that.
+            let kept = if entry.attributes.contains(FileAttributes::REPARSE_POINT) { size_of::<u32>() } else { 0 };
+            for (place, byte) in bytes.iter_mut().skip(FINDER_AT).zip(finder_bytes(finder, capabilities)).skip(kept) {
+                *place = byte;
+            }
         }
         self.list.push(&bytes)
     }

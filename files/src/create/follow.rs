@@ -1,0 +1,97 @@
+//! Redirects a request to the target of a symbolic link, for a client that does not follow links
+//! itself (docs/links.md).
+
+use std::sync::Arc;
+
+use storage::{SmbPath, SpecialKind};
+use tenure_boxed::boxed;
+
+use super::Wanted;
+use crate::caller::Caller;
+use crate::error::Result;
+use crate::open::Open;
+use crate::share::{Cost, Share};
+use crate::special::{LastName, LinkFollower};
+use crate::terms::{CreateDisposition, CreateOptions, FileError};
+
+/// The table keeps these two among an open's options, so that they hold after a failover too.
+const BEHIND_LINK: CreateOptions = CreateOptions::from_bits_retain(lease::OPTION_BEHIND_LINK);
+const NAMED_BY_LINK: CreateOptions = CreateOptions::from_bits_retain(lease::OPTION_NAMED_BY_LINK);
+/// An open has one of these options if its client knows it by a path with a link.
+pub(super) const THROUGH_LINK: CreateOptions = BEHIND_LINK.union(NAMED_BY_LINK);
+
+impl Share {
+    /// The same request with the links on its path resolved. None if the path has no link, or if
+    /// the client has to follow the link itself. A previous `version` is named by its second since
+    /// 1970.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn follow_links(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        wanted: Wanted,
+        version: Option<i64>,
+    ) -> Result<Option<Wanted>> {
+        let view = caller.waiter.link_view();
+        if !self.follows_links_for(view) {
+            return Ok(None);
+        }
+        caller.enter(self)?;
+        let is_of_stream = wanted.path.stream_name().is_some();
+        let is_new = wanted.disposition == CreateDisposition::Create && !is_of_stream;
+        let means_link = wanted.clone().checked(&self.config(), &caller.token)?.means_itself(SpecialKind::Symlink, view);
+        let last = if is_new || means_link { LastName::Keep } else { LastName::Follow };
+        let live = Arc::clone(self);
+        let token = Arc::clone(&caller.token);
+        let snapshots = caller.service.shares.resolver();
+        let path = wanted.path.clone();
+        let resolve = move || {
+            let share = match version {
+                Some(seconds) => Arc::new(live.as_of(seconds, &live.in_volume(path.clone()), &snapshots)?.0),
+                None => live,
+            };
+            share.resolve_links(&token, &path, last)
+        };
+        let Some(resolved) = caller.run_opening(self, Cost::Long, resolve).await?.0 else { return Ok(None) };
+        let mark = if resolved.is_named_by_link { NAMED_BY_LINK } else { BEHIND_LINK };
+        let deletes_existing = wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) && !is_new && !is_of_stream;
+        if deletes_existing && forbids_deletion(mark, view.follower) {
+            return Ok(None);
+        }
+        Ok(Some(Wanted { path: resolved.path, options: wanted.options | mark, ..wanted }))
+    }
+
+    /// Resolves the links on the way to the new name of a rename or a hard link. Both paths are of
+    /// the volume. None if the node follows no link there.
+    pub(crate) async fn follow_links_toward(self: &Arc<Self>, caller: &mut Caller<'_>, path: &SmbPath) -> Result<Option<SmbPath>> {
+        if !self.follows_links_for(caller.waiter.link_view()) {
+            return Ok(None);
+        }
+        let share = Arc::clone(self);
+        let token = Arc::clone(&caller.token);
+        let path = path.seen_from(&self.view.top).ok_or(FileError::PathNotFound)?;
+        let resolved = caller.run_opening(self, Cost::Long, move || share.resolve_links(&token, &path, LastName::Keep)).await?.0;
+        Ok(resolved.map(|resolved| self.in_volume(resolved.path)))
+    }
+}
+
+/// True if an open with these options must not delete its file.
+fn forbids_deletion(options: CreateOptions, follower: LinkFollower) -> bool {
+    options.contains(NAMED_BY_LINK) || options.contains(BEHIND_LINK) && follower == LinkFollower::NodeExceptToDelete
+}
+
+impl Open {
+    /// Fails if the client has reached the file through a link, and may not mean to delete it.
+    pub(crate) fn check_deletion_through_link(&self, caller: &Caller<'_>) -> Result<()> {
+        if !self.is_stream() && forbids_deletion(self.options, caller.waiter.link_view().follower) {
+            return Err(FileError::AccessDenied.into());
+        }
+        Ok(())
+    }
+
+    /// Fails if the client has named a link to this file. The client then means the link's name, so
+    /// the file must keep its own.
+    pub(crate) fn refuse_if_named_by_link(&self) -> Result<()> {
+        if self.options.contains(NAMED_BY_LINK) { Err(FileError::AccessDenied.into()) } else { Ok(()) }
+    }
+}
