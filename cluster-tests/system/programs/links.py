@@ -128,6 +128,7 @@ def only_windows_deletes_behind_a_link(cluster: Cluster) -> None:
     library = Smb("alice", "deleting", cluster.host(1))
     desktop = windows(cluster, 2, "deleting")
     equal(library.change_name("best/all/one"), "STOPPED_ON_SYMLINK")
+    equal(library.change_name("best/all/one", "moved"), "ACCESS_DENIED")
     for client, path in ((library, "best/all/one"), (library, "best/one"), (desktop, "best/one")):
         with client.opened(path, MAY_DELETE | MAY_READ) as file:
             equal(outcome(client.set, file, smb.DISPOSITION, b"\1"), "ACCESS_DENIED")

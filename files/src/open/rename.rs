@@ -98,6 +98,10 @@ impl Open {
     }
 
     async fn carry_out(&self, caller: &mut Caller<'_>, planned: Relocation, is_link: bool) -> Result<()> {
+        if !is_link && planned.from.folder != planned.to.folder {
+            // A program that moves a tree file by file would empty a link's target too.
+            self.check_deletion_through_link(caller)?;
+        }
         if !is_link && self.is_brief(caller, &planned).await {
             match Box::pin(self.share.rename_entry(caller, By::Unopened, self.entry(), planned.clone())).await {
                 Err(error) if is_for_open(&error) => {}
