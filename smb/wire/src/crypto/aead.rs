@@ -2,9 +2,9 @@
 
 use aes::{Aes128, Aes256};
 use aes_gcm::aead::{AeadInOut, Error, KeyInit, Nonce, Tag};
-use aes_gcm::{Aes128Gcm, Aes256Gcm};
 use ccm::Ccm;
 use ccm::consts::{U11, U16};
+use ring::aead::{AES_128_GCM, AES_256_GCM, Aad, Algorithm, LessSafeKey, UnboundKey};
 
 use super::CipherKey;
 
@@ -58,9 +58,9 @@ impl Cipher {
 /// A cipher with its key schedule.
 pub(super) enum Aead {
     Aes128Ccm(Box<Aes128Ccm>),
-    Aes128Gcm(Box<Aes128Gcm>),
+    Aes128Gcm(Box<LessSafeKey>),
     Aes256Ccm(Box<Aes256Ccm>),
-    Aes256Gcm(Box<Aes256Gcm>),
+    Aes256Gcm(Box<LessSafeKey>),
 }
 
 impl Aead {
@@ -68,9 +68,9 @@ impl Aead {
         let bytes = key.as_bytes();
         match key.cipher() {
             Cipher::Aes128Ccm => Self::Aes128Ccm(Box::new(keyed(bytes))),
-            Cipher::Aes128Gcm => Self::Aes128Gcm(Box::new(keyed(bytes))),
+            Cipher::Aes128Gcm => Self::Aes128Gcm(gcm_key(&AES_128_GCM, bytes)),
             Cipher::Aes256Ccm => Self::Aes256Ccm(Box::new(keyed(bytes))),
-            Cipher::Aes256Gcm => Self::Aes256Gcm(Box::new(keyed(bytes))),
+            Cipher::Aes256Gcm => Self::Aes256Gcm(gcm_key(&AES_256_GCM, bytes)),
         }
     }
 
@@ -87,9 +87,11 @@ impl Aead {
     pub(super) fn seal(&self, nonce: &[u8; 16], covered: &[u8], message: &mut [u8]) -> Result<[u8; 16], Error> {
         match self {
             Self::Aes128Ccm(cipher) => seal(&**cipher, nonce, covered, message),
-            Self::Aes128Gcm(cipher) => seal(&**cipher, nonce, covered, message),
             Self::Aes256Ccm(cipher) => seal(&**cipher, nonce, covered, message),
-            Self::Aes256Gcm(cipher) => seal(&**cipher, nonce, covered, message),
+            Self::Aes128Gcm(key) | Self::Aes256Gcm(key) => {
+                let tag = key.seal_in_place_separate_tag(gcm_nonce(nonce)?, Aad::from(covered), message).map_err(|_| Error)?;
+                tag.as_ref().try_into().map_err(|_| Error)
+            }
         }
     }
 
@@ -97,11 +99,23 @@ impl Aead {
     pub(super) fn open(&self, nonce: &[u8; 16], covered: &[u8], message: &mut [u8], tag: &[u8; 16]) -> Result<(), Error> {
         match self {
             Self::Aes128Ccm(cipher) => open(&**cipher, nonce, covered, message, tag),
-            Self::Aes128Gcm(cipher) => open(&**cipher, nonce, covered, message, tag),
             Self::Aes256Ccm(cipher) => open(&**cipher, nonce, covered, message, tag),
-            Self::Aes256Gcm(cipher) => open(&**cipher, nonce, covered, message, tag),
+            Self::Aes128Gcm(key) | Self::Aes256Gcm(key) => {
+                let opened = key.open_in_place_separate_tag(gcm_nonce(nonce)?, Aad::from(covered), (*tag).into(), message, 0..);
+                opened.map(drop).map_err(|_| Error)
+            }
         }
     }
+}
+
+/// `LessSafeKey` leaves the choice of nonces to its caller, as SMB needs.
+fn gcm_key(algorithm: &'static Algorithm, key: &[u8]) -> Box<LessSafeKey> {
+    Box::new(LessSafeKey::new(UnboundKey::new(algorithm, key).expect("a CipherKey is as long as its cipher wants")))
+}
+
+/// GCM uses the first 12 bytes of the header's Nonce field (MS-SMB2 2.2.41).
+fn gcm_nonce(field: &[u8; 16]) -> Result<ring::aead::Nonce, Error> {
+    Ok(ring::aead::Nonce::assume_unique_for_key(*field.first_chunk().ok_or(Error)?))
 }
 
 fn keyed<C: KeyInit>(key: &[u8]) -> C {
@@ -123,7 +137,7 @@ fn open<C: AeadInOut<TagSize = U16>>(
     cipher.decrypt_inout_detached(&nonce_of::<C>(nonce)?, covered, message.into(), &Tag::<C>::from(*tag))
 }
 
-/// The start of the header's Nonce field: 11 bytes for CCM, 12 for GCM (MS-SMB2 2.2.41).
+/// CCM uses the first 11 bytes of the header's Nonce field (MS-SMB2 2.2.41).
 fn nonce_of<C: AeadInOut>(field: &[u8; 16]) -> Result<Nonce<C>, Error> {
     let mut nonce = Nonce::<C>::default();
     let used = field.get(..nonce.len()).ok_or(Error)?;
