@@ -2,6 +2,7 @@
 
 import itertools
 import re
+import shutil
 import time
 from collections import Counter
 from collections.abc import Callable
@@ -9,7 +10,7 @@ from functools import partial
 
 from harness import mounts
 from harness.cluster import Cluster
-from harness.host import PATIENCE, until
+from harness.host import PATIENCE, equal, run, until
 from harness.kinds import serving
 from harness.options import OPTIONS, require_known
 from harness.raw_smb import FOLDER, MAY_WRITE, OPEN_OR_NEW, H, R, Smb, W, durable_lease
@@ -71,6 +72,18 @@ def check(kind: str) -> None:
             least = [min(calls, calls_for(nodes, operation, folder), key=Counter.total) for calls, operation in zip(least, operations, strict=True)]
 
 
+def reads_are_no_writes(kind: str) -> None:
+    paths = mounts.below(mounts.KINDS[kind](), "reads")
+    with serving(paths, top="[fence]\nceph = []") as nodes:
+        nodes.settle()
+        program = shutil.copy("/bin/true", paths[0])
+        client = Smb("alice", "share", nodes.hosts[0])
+        with client.opened("true") as file:
+            equal(client.read(file, 4), b"\x7fELF")
+            # The kernel refuses to run a file that any process has open for writing.
+            run(program)
+
+
 def validate() -> None:
     require_known("--storage", OPTIONS.storage, CALLS_MAX)
 
@@ -78,3 +91,6 @@ def validate() -> None:
 def checks() -> Checks:
     for kind in OPTIONS.storage:
         yield f"a small file takes few calls, on {kind}", partial(check, kind)
+        # A node refreshes a file of GlusterFS through a descriptor that may write.
+        if kind != "gluster":
+            yield f"the host runs a program that a client reads, on {kind}", partial(reads_are_no_writes, kind)

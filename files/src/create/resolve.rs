@@ -76,7 +76,7 @@ enum Found {
 }
 
 fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<Found> {
-    let existing = match share.volume.open_for_request(&wanted.path, wanted.case()) {
+    let existing = match share.volume.open_for_access(&wanted.path, wanted.case(), wanted.may_write_data()) {
         Ok(handle) => Some(handle).filter(|handle| share.reaches(&handle.path()) && share.reaches(&wanted.path)),
         Err(Error::NotFound) => None,
         Err(error) => return Err(error.into()),
@@ -138,6 +138,10 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
 }
 
 impl Wanted {
+    fn may_write_data(&self) -> bool {
+        self.overwrites() || self.desired.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA | AccessMask::MAXIMUM_ALLOWED)
+    }
+
     /// The CreateGuid that a new file gets, so that a replay finds the file to be its own.
     fn guid_to_store(&self) -> Option<lease::CreateGuid> {
         if self.disposition == CreateDisposition::Create && !self.is_of_nfs() { self.create_guid() } else { self.persistent() }

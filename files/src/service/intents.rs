@@ -233,7 +233,7 @@ impl Service {
 fn open_at(volume: &Volume, path: &str, file: &FileKey) -> storage::Result<Option<Handle>> {
     match SmbPath::parse(path).and_then(|path| volume.open_known(&path, file)) {
         Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied) => Ok(None),
-        opened => opened.map(Some),
+        opened => opened?.with_write_access().map(Some),
     }
 }
 

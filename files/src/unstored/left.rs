@@ -61,7 +61,7 @@ fn flush_changed_files(folder: &Handle) -> storage::Result<()> {
     while let Some(entry) = listing.next_entry(folder)? {
         let is_recent = entry.stat.changed.elapsed().unwrap_or_default() < CHANGED_WITHIN;
         match listing.last_name().filter(|_| entry.stat.kind == Kind::File && is_recent).map(|name| folder.entry(name)) {
-            Some(Ok(Object::File(file))) => file.flush()?,
+            Some(Ok(Object::File(file))) => file.with_write_access()?.flush()?,
             None | Some(Ok(Object::Special(_)) | Err(storage::Error::NotFound)) => {}
             Some(Err(error)) => return Err(error),
         }

@@ -24,6 +24,7 @@ use crate::names::directory::OpenEntry;
 use crate::names::folder_lock::Guarded;
 use crate::names::name::Name;
 use crate::names::open::kind_of;
+use crate::names::open_entry::WriteAccess;
 use crate::names::packed::PackedLocation;
 use crate::names::path::SmbPath;
 use crate::names::unfinished::looks_unfinished;
@@ -35,13 +36,12 @@ use crate::volume::Volume;
 ///
 /// It holds one descriptor of the host, two if it is of a named stream.
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Handle {
     pub(super) volume: Volume,
     pub(super) file: Arc<HostFile>,
     pub(super) kind: Kind,
-    /// Whether the host let the file be opened for writing.
-    pub(super) writable: bool,
+    /// Whether the descriptor of the data could write when it was opened.
+    pub(super) write_access: WriteAccess,
     /// The node runs as root, and the file had a setuid or setgid bit when it was opened.
     pub(super) has_setuid: bool,
     /// See [`looked_unfinished`](Handle::looked_unfinished).
@@ -128,7 +128,7 @@ impl Handle {
     pub(super) fn with_id(volume: Volume, opened: OpenEntry, (id, kind): (FileId, Kind), place: Location) -> Handle {
         let (file, place, keeps_written) =
             (Arc::new(HostFile::new(opened.fd, &volume)), Mutex::new(PackedLocation::new(place)), AtomicBool::new(false));
-        let writable = opened.writable || kind == Kind::Directory;
+        let write_access = if kind == Kind::Directory { WriteAccess::Granted } else { opened.write_access };
         let (above, new_name) = (Vec::new(), AtomicBool::new(false));
         Handle {
             inode: volume.is_on_top_device(&opened.facts).then_some(opened.facts.stx_ino),
@@ -137,7 +137,7 @@ impl Handle {
             volume,
             file,
             kind,
-            writable,
+            write_access,
             has_setuid: opened.facts.stx_mode & 0o6000 != 0 && rustix::process::geteuid().is_root(),
             id,
             stream: None,
@@ -185,8 +185,10 @@ impl Handle {
     }
 
     /// Whether data can be written to it, as far as the host is asked. Of a directory the host is asked when something is made in it.
+    ///
+    /// The call can block, because it may have to open the file for writing.
     pub fn is_writable(&self) -> bool {
-        self.writable
+        self.require_write_access().is_ok()
     }
 
     /// The volume it is of.

@@ -14,7 +14,7 @@ pub(crate) mod named;
 pub(crate) mod new_special;
 pub(crate) mod object;
 pub(crate) mod open;
-mod open_entry;
+pub(crate) mod open_entry;
 pub(crate) mod packed;
 pub(crate) mod path;
 pub(crate) mod path_length;

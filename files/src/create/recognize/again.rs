@@ -80,10 +80,11 @@ impl Share {
         let mut found = None;
         if let Some(path) = path.clone() {
             let volume = self.volume.clone();
-            found = match caller.run(self, Cost::Short, move || volume.open_existing(&path).map(Box::new)).await {
-                Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied) => None,
-                handle => Some(handle?),
-            };
+            found =
+                match caller.run(self, Cost::Short, move || volume.open_existing(&path)?.with_write_access().map(Box::new)).await {
+                    Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied) => None,
+                    handle => Some(handle?),
+                };
         }
         let file = found.as_ref().map(|handle| handle.key());
         let request = Reconnect { session: caller.session, open, file, create_guid, persistent, lease };

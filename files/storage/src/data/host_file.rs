@@ -6,13 +6,18 @@
 use std::fs::File;
 use std::ops::Deref;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use crate::error::Error;
+use rustix::io::Errno;
+
+use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::identity;
 use crate::metadata::stat::STAT_BLOCK_BYTES;
 use crate::mount;
+use crate::names::entries::path_of;
+use crate::names::open_entry::WriteAccess;
+use crate::sys::{self, Mode, OFlags};
 use crate::threads::inline::InlineCall;
 use crate::volume::Volume;
 
@@ -24,12 +29,29 @@ const QUICK_BYTES_MAX: u64 = 1 << 20;
 pub(crate) struct HostFile {
     /// None only while it is dropped.
     file: Option<File>,
+    /// A second descriptor that may write, once a caller has needed one. All later calls use it, so
+    /// that a sync reports the errors of its writes.
+    reopened: OnceLock<File>,
     volume: Volume,
 }
 
 impl HostFile {
     pub(crate) fn new(fd: OwnedFd, volume: &Volume) -> HostFile {
-        HostFile { file: Some(File::from(fd)), volume: volume.clone() }
+        HostFile { file: Some(File::from(fd)), reopened: OnceLock::new(), volume: volume.clone() }
+    }
+
+    /// Opens the same inode again for writing, whatever its name is by now.
+    fn reopen_to_write(&self) -> Result<()> {
+        if self.reopened.get().is_some() {
+            return Ok(());
+        }
+        match sys::open(path_of(self), OFlags::RDWR | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty()) {
+            // If another thread was quicker, this unused descriptor is closed.
+            Ok(fd) => drop(self.reopened.set(fd.into())),
+            Err(Errno::ROFS | Errno::TXTBSY) => return Err(Error::AccessDenied),
+            Err(errno) => return Err(errno.into()),
+        }
+        Ok(())
     }
 
     pub(crate) fn closes_quickly(&self) -> bool {
@@ -43,14 +65,45 @@ impl HostFile {
 #[derive(Debug)]
 pub struct SharedFile {
     file: Arc<HostFile>,
-    writable: bool,
+    write_access: WriteAccess,
 }
 
 impl Handle {
+    /// Makes sure that the descriptor of the data may write.
+    ///
+    /// # Errors
+    /// [`Error::AccessDenied`] if the host lets the file only be read.
+    pub(crate) fn require_write_access(&self) -> Result<()> {
+        match self.write_access {
+            WriteAccess::Granted => Ok(()),
+            WriteAccess::NotAsked if !self.volume.is_read_only() => self.file.reopen_to_write(),
+            WriteAccess::NotAsked | WriteAccess::Refused => Err(Error::AccessDenied),
+        }
+    }
+
+    /// Replaces the descriptor of a new handle by one that may write, if the host allows that.
+    ///
+    /// A node does this after a failover. On CephFS a new writer waits until the lost node's mount
+    /// has stored the file, or has been evicted.
+    #[doc(hidden)]
+    pub fn with_write_access(mut self) -> Result<Handle> {
+        match self.require_write_access() {
+            Err(Error::AccessDenied) => return Ok(self),
+            asked => asked?,
+        }
+        if let Some(own) = Arc::get_mut(&mut self.file)
+            && let Some(reopened) = own.reopened.take()
+        {
+            own.file = Some(reopened);
+            self.write_access = WriteAccess::Granted;
+        }
+        Ok(self)
+    }
+
     /// Its descriptor. No handle that shares it may write, because a failed write is reported to a descriptor only once.
     #[doc(hidden)]
     pub fn shared_file(&self) -> SharedFile {
-        SharedFile { file: Arc::clone(&self.file), writable: self.writable }
+        SharedFile { file: Arc::clone(&self.file), write_access: self.write_access }
     }
 
     /// Closes its own descriptor and uses this one, if that still works and is of the same inode.
@@ -58,7 +111,8 @@ impl Handle {
     pub fn adopt(&mut self, shared: &SharedFile) -> bool {
         let inode =
             |file: &HostFile| identity::facts(file).ok().map(|facts| (facts.stx_dev_major, facts.stx_dev_minor, facts.stx_ino));
-        let is_same = shared.writable == self.writable && inode(&shared.file).is_some_and(|known| Some(known) == inode(&self.file));
+        let is_same =
+            shared.write_access == self.write_access && inode(&shared.file).is_some_and(|known| Some(known) == inode(&self.file));
         if is_same {
             self.file = Arc::clone(&shared.file);
         }
@@ -70,7 +124,7 @@ impl Deref for HostFile {
     type Target = File;
 
     fn deref(&self) -> &File {
-        self.file.as_ref().expect("only drop takes the file")
+        self.reopened.get().or(self.file.as_ref()).expect("only drop takes the file")
     }
 }
 
@@ -83,12 +137,17 @@ impl AsFd for HostFile {
 impl Drop for HostFile {
     fn drop(&mut self) {
         let inline = InlineCall::begin(&self.volume).filter(|_| self.closes_quickly());
-        let (file, volume) = (self.file.take(), self.volume.id());
+        let files = [self.reopened.take(), self.file.take()];
+        let volume = self.volume.id();
         // No client gets the error of this close. A CLOSE has asked for that error before.
-        let close = move || match file.map(mount::close) {
-            None | Some(Ok(()) | Err(Error::NotFound)) => {}
-            Some(Err(error)) => {
-                tracing::error!(target: "smb_files::host_file", %volume, %error, "closing a file has failed; data written to it may be lost");
+        let close = move || {
+            for file in files.into_iter().flatten() {
+                match mount::close(file) {
+                    Ok(()) | Err(Error::NotFound) => {}
+                    Err(error) => {
+                        tracing::error!(target: "smb_files::host_file", %volume, %error, "closing a file has failed; data written to it may be lost");
+                    }
+                }
             }
         };
         match inline {

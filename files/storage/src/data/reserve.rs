@@ -45,8 +45,7 @@ impl Handle {
     ///
     /// Reserving is best effort: without `fallocate`, each write allocates its own space.
     pub fn allocate(&self, bytes: u64) -> Result<()> {
-        let data = self.data()?;
-        let facts = self.refresh(data)?;
+        let facts = self.refresh(self.data()?)?;
         if bytes < facts.stx_size {
             return self.set_len(bytes);
         }
@@ -55,6 +54,8 @@ impl Handle {
         // Blocks past the end of the file stay, because freeing them could drop a concurrent write.
         if bytes > allocated(&facts) {
             self.check_space(0..bytes, &facts)?;
+            self.require_write_access()?;
+            let data = self.data()?;
             match fallocate(data, FallocateFlags::KEEP_SIZE, 0, bytes) {
                 Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => {}
                 Err(errno) => return Err(errno.into()),

@@ -126,9 +126,9 @@ impl Handle {
         Handle { new_name: true.into(), ..self }.with_stream(OpenEntry::new(fd, true)?, name.clone())
     }
 
-    pub(crate) fn with_stream(mut self, OpenEntry { fd, writable, facts }: OpenEntry, name: Name) -> Result<Handle> {
+    pub(crate) fn with_stream(mut self, OpenEntry { fd, write_access, facts }: OpenEntry, name: Name) -> Result<Handle> {
         let id = self.volume.id_of(&fd, &facts)?;
-        self.writable = writable;
+        self.write_access = write_access;
         self.stream = Some(OpenStream { file: HostFile::new(fd, &self.volume), id, name: Mutex::new(name) });
         Ok(self)
     }

@@ -56,13 +56,14 @@ impl Handle {
     pub(crate) fn change_data<T>(&self, change: impl FnOnce(&File) -> Result<T>) -> Result<T> {
         let _not_moving = self.is_moving.try_read().filter(|is_moving| !**is_moving).ok_or(Error::Busy)?;
         self.before_change()?;
+        self.require_write_access()?;
         let kept = self.keeps_written.load(Ordering::Relaxed);
         let before = if kept { Some(self.refresh(&self.file)?) } else { None };
         // NFS would write a whole cached page, with bytes that another node has changed since.
         let item = self.cached_data();
         let _turn = self.without_old_pages(item.as_deref())?;
         let is_first = !self.has_written.swap(true, Ordering::Relaxed);
-        if self.stream.is_none() && self.writable && (self.volume.is_unix() || is_first && self.has_setuid) {
+        if self.stream.is_none() && (self.volume.is_unix() || is_first && self.has_setuid) {
             self.clear_setuid()?;
         }
         let changed = change(self.data()?);

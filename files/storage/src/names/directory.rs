@@ -111,9 +111,9 @@ impl Directory {
 
     /// Opens a file whose name is cached, without a lookup. None in any other case, and after an
     /// error: the caller then looks the name up, which reports an error that lasts.
-    pub(crate) fn open_cached_file(&self, name: &Name) -> Option<OpenEntry> {
+    pub(crate) fn open_cached_file(&self, name: &Name, write: bool) -> Option<OpenEntry> {
         let inode = self.cached_entry(name).filter(|inode| inode.kind == FileType::RegularFile && !self.hides(name))?;
-        open_entry(self, name, inode.kind, !self.volume.is_read_only()).ok().filter(|opened| Inode::of(&opened.facts) == inode)
+        open_entry(self, name, inode.kind, write).ok().filter(|opened| Inode::of(&opened.facts) == inode)
     }
 
     /// Looks an entry up past all caches. A change that could destroy another file relies on this.

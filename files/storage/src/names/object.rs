@@ -9,7 +9,7 @@ use super::directory::{self, Directory};
 use super::location::unless_replaced;
 use super::name::{Case, Name};
 use super::named::{Link, Named};
-use super::open::MakeHandle;
+use super::open::Opening;
 use super::path::SmbPath;
 use super::rename::Relocation;
 use crate::error::{Error, Result};
@@ -81,12 +81,12 @@ impl Object {
 impl Volume {
     /// The object at a path whose last name is exact. It follows no symbolic link.
     pub fn open_exact(&self, path: &SmbPath) -> Result<Object> {
-        self.open_exact_with(path, Handle::new)
+        self.open_exact_with(path, Opening::default())
     }
 
-    pub(super) fn open_exact_with(&self, path: &SmbPath, make_handle: MakeHandle) -> Result<Object> {
+    pub(super) fn open_exact_with(&self, path: &SmbPath, opening: Opening) -> Result<Object> {
         match self.parent_of(path, false)? {
-            Some((parent, names, name)) => self.open_in_folder(&parent, &names, name, make_handle),
+            Some((parent, names, name)) => self.open_in_folder(&parent, &names, name, opening),
             None => Ok(Object::File(Box::new(self.open_file(path, false)?))),
         }
     }
@@ -96,33 +96,30 @@ impl Volume {
     pub fn open_symlink(&self, path: &SmbPath) -> Result<Special> {
         let (parent, names, name) = self.parent_of(path, true)?.ok_or(Error::AccessDenied)?;
         let (name, _) = parent.find(name)?.ok_or(Error::NotFound)?;
-        match self.open_in_folder(&parent, &names, &name, Handle::new)? {
+        match self.open_in_folder(&parent, &names, &name, Opening::default())? {
             Object::Special(link) if link.kind == SpecialKind::Symlink => Ok(*link),
             Object::Special(_) | Object::File(_) => Err(Error::AccessDenied),
         }
     }
 
-    pub(super) fn open_in_folder(
-        &self,
-        parent: &Directory,
-        names: &[Name],
-        name: &Name,
-        make_handle: MakeHandle,
-    ) -> Result<Object> {
+    pub(super) fn open_in_folder(&self, parent: &Directory, names: &[Name], name: &Name, opening: Opening) -> Result<Object> {
         if parent.hides(name) {
             return Err(Error::NotFound);
         }
         let object_of = |opened| {
             let place = Location { parent: parent.id, names: [names, std::slice::from_ref(name)].concat() };
-            Ok(Object::File(Box::new(Handle { above: parent.descriptors.clone(), ..make_handle(self.clone(), opened, place)? })))
+            Ok(Object::File(Box::new(Handle {
+                above: parent.descriptors.clone(),
+                ..opening.make_handle(self.clone(), opened, place)?
+            })))
         };
-        match parent.open_cached_file(name).map(object_of) {
+        match parent.open_cached_file(name, opening.needs_write_access(self)).map(object_of) {
             None | Some(Err(Error::NotFound)) => {}
             Some(opened) => return opened,
         }
         let open = |facts: Statx| match Special::of_entry(parent, names, name, &facts)? {
             Some(special) => Ok(Object::Special(Box::new(special))),
-            None => object_of(directory::open_entry(parent, name, identity::file_type(&facts), !self.is_read_only())?),
+            None => object_of(directory::open_entry(parent, name, identity::file_type(&facts), opening.needs_write_access(self))?),
         };
         unless_replaced(parent, || parent.entry(name), open)
     }
@@ -277,7 +274,7 @@ impl Handle {
     pub fn entry(&self, name: &Name) -> Result<Object> {
         let mut folder = self.as_directory()?;
         folder.descriptors = self.with_above()?;
-        self.volume.open_in_folder(&folder, &self.location().names, name, Handle::new)
+        self.volume.open_in_folder(&folder, &self.location().names, name, Opening::default())
     }
 
     /// The host's spelling of the entry that a client without POSIX means by this name.

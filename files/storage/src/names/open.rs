@@ -96,30 +96,38 @@ impl Volume {
         }
     }
 
-    /// Opens what the path leads to, with the rights that the host gives.
+    /// Opens what the path leads to. The handle can write if the host allows that.
     ///
     /// # Errors
     /// [`Error::NotFound`] if it is not there, and as [`lookup`](Volume::lookup).
     pub fn open_existing(&self, path: &SmbPath) -> Result<Handle> {
-        self.open_path(path, Handle::new)
+        self.open_path(path, Opening::default())
     }
 
     /// Opens a file for a client's request, and reads its metadata on the way. With [`Case::Exact`]
     /// it works like [`open_exact`](Volume::open_exact), and a special file gives [`Error::Exists`].
     #[doc(hidden)]
     pub fn open_for_request(&self, path: &SmbPath, case: Case) -> Result<JustOpened> {
-        let make_handle: MakeHandle = if path.stream_name().is_some() { Handle::new } else { Handle::with_first_look };
+        self.open_for_access(path, case, false)
+    }
+
+    /// Like [`open_for_request`](Volume::open_for_request). If the client `writes`, the file is
+    /// open for writing at once.
+    #[doc(hidden)]
+    pub fn open_for_access(&self, path: &SmbPath, case: Case, writes: bool) -> Result<JustOpened> {
+        let is_file_itself = path.stream_name().is_none();
+        let opening = Opening { writes: writes && is_file_itself, takes_first_look: is_file_itself };
         match case {
-            Case::Ignored => self.open_path(path, make_handle).map(JustOpened),
-            Case::Exact => match self.open_exact_with(path, make_handle)? {
+            Case::Ignored => self.open_path(path, opening).map(JustOpened),
+            Case::Exact => match self.open_exact_with(path, opening)? {
                 Object::File(handle) => Ok(JustOpened(*handle)),
                 Object::Special(_) => Err(Error::Exists),
             },
         }
     }
 
-    fn open_path(&self, path: &SmbPath, make_handle: MakeHandle) -> Result<Handle> {
-        let base = self.open_file_with(path, true, make_handle)?;
+    fn open_path(&self, path: &SmbPath, opening: Opening) -> Result<Handle> {
+        let base = self.open_file_with(path, true, opening)?;
         match path.stream() {
             Some(StreamPart::Data) if base.kind == Kind::Directory => Err(Error::IsDirectory),
             None | Some(StreamPart::Data) => Ok(base),
@@ -129,10 +137,10 @@ impl Volume {
 
     /// Opens the file or folder of a path, whatever stream that names. With `follow` it heeds the share's setting for symbolic links.
     pub(crate) fn open_file(&self, path: &SmbPath, follow: bool) -> Result<Handle> {
-        self.open_file_with(path, follow, Handle::new)
+        self.open_file_with(path, follow, Opening::default())
     }
 
-    fn open_file_with(&self, path: &SmbPath, follow: bool, make_handle: MakeHandle) -> Result<Handle> {
+    fn open_file_with(&self, path: &SmbPath, follow: bool, opening: Opening) -> Result<Handle> {
         let Some((parent, names, name)) = self.parent_of(path, follow)? else {
             let root = self.root()?;
             let place = Location { parent: root.id, names: Vec::new() };
@@ -143,10 +151,11 @@ impl Volume {
             });
         };
         let handle_of = |name: Name, opened| {
-            let handle = make_handle(self.clone(), opened, Location { parent: parent.id, names: [&names[..], &[name]].concat() })?;
+            let handle =
+                opening.make_handle(self.clone(), opened, Location { parent: parent.id, names: [&names[..], &[name]].concat() })?;
             Ok(Handle { above: parent.descriptors.clone(), ..handle })
         };
-        match parent.open_cached_file(name).map(|opened| handle_of(name.clone(), opened)) {
+        match parent.open_cached_file(name, opening.needs_write_access(self)).map(|opened| handle_of(name.clone(), opened)) {
             None | Some(Err(Error::NotFound)) => {}
             Some(opened) => return opened,
         }
@@ -154,15 +163,33 @@ impl Volume {
             if follow && let Some(target) = self.follow(&parent, &name, &facts)? {
                 return Ok(target);
             }
-            let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), !self.is_read_only())?;
+            let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), opening.needs_write_access(self))?;
             handle_of(name, opened)
         };
         unless_replaced(&parent, || parent.find(name)?.ok_or(Error::NotFound), open)
     }
 }
 
-/// Makes the handle of an open entry: [`Handle::new`] or [`Handle::with_first_look`].
-pub(super) type MakeHandle = fn(Volume, OpenEntry, Location) -> Result<Handle>;
+/// How the node opens a file.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Opening {
+    /// The caller expects to change the data, so it saves a second open.
+    writes: bool,
+    /// The caller needs the file's metadata next.
+    takes_first_look: bool,
+}
+
+impl Opening {
+    /// True if the descriptor has to be open for writing. A needless writer would make CephFS take
+    /// the caches of all mounts away, and would keep the host from running the file.
+    pub(super) fn needs_write_access(self, volume: &Volume) -> bool {
+        !volume.is_read_only() && (self.writes || volume.mount().may_refresh_by_writing())
+    }
+
+    pub(super) fn make_handle(self, volume: Volume, opened: OpenEntry, place: Location) -> Result<Handle> {
+        if self.takes_first_look { Handle::with_first_look(volume, opened, place) } else { Handle::new(volume, opened, place) }
+    }
+}
 
 /// File or directory; [`Error::AccessDenied`] for anything else.
 pub(crate) fn kind_of(facts: &Statx) -> Result<Kind> {

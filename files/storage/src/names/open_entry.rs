@@ -1,4 +1,4 @@
-//! Opens an entry of a folder with the widest access that the host allows.
+//! Opens an entry of a folder with the access that the caller needs, as far as the host allows it.
 
 use std::os::fd::{AsFd, OwnedFd};
 
@@ -9,16 +9,27 @@ use crate::error::{Error, Result};
 use crate::metadata::identity;
 use crate::sys::{FileType, Mode, OFlags, Statx, openat};
 
+/// Whether a descriptor may write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum WriteAccess {
+    Granted,
+    /// The host lets the file only be read.
+    Refused,
+    /// The file is open for reading. Its first change of data opens it again.
+    NotAsked,
+}
+
 /// An entry that was just opened.
 pub(crate) struct OpenEntry {
     pub(crate) fd: OwnedFd,
-    pub(crate) writable: bool,
+    pub(crate) write_access: WriteAccess,
     pub(crate) facts: Statx,
 }
 
 impl OpenEntry {
     pub(crate) fn new(fd: OwnedFd, writable: bool) -> Result<OpenEntry> {
-        Ok(OpenEntry { facts: identity::facts(&fd)?, fd, writable })
+        let write_access = if writable { WriteAccess::Granted } else { WriteAccess::Refused };
+        Ok(OpenEntry { facts: identity::facts(&fd)?, fd, write_access })
     }
 }
 
@@ -38,7 +49,10 @@ pub(crate) fn open_entry(directory: impl AsFd, name: &Name, kind: FileType, writ
     for flags in attempts.into_iter().flatten() {
         match openat(&directory, name.on_host(), flags, Mode::empty()) {
             Ok(fd) => {
-                let opened = OpenEntry::new(fd, flags.contains(OFlags::RDWR))?;
+                let mut opened = OpenEntry::new(fd, flags.contains(OFlags::RDWR))?;
+                if !write {
+                    opened.write_access = WriteAccess::NotAsked;
+                }
                 return if identity::file_type(&opened.facts) == kind { Ok(opened) } else { Err(Error::AccessDenied) };
             }
             Err(Errno::NOTDIR) => return Err(Error::AccessDenied),

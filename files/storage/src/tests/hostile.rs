@@ -277,6 +277,21 @@ fn a_program_that_runs_on_the_host_is_read_and_not_written() {
 }
 
 #[test]
+fn a_file_is_open_for_writing_only_from_its_first_write_on() {
+    use crate::sys::{OFlags, fcntl_getfl};
+    let share = Share::new();
+    create_with(&share.a, "f", b"data");
+    let file = open(&share.b, "f").expect("opened");
+    let access = || fcntl_getfl(&file.file).expect("its flags") & OFlags::RWMODE;
+    assert_eq!(contents(&file), b"data");
+    assert_eq!(access(), OFlags::RDONLY);
+    std::fs::rename(share.host().join("f"), share.host().join("moved")).expect("renamed");
+    file.write_at(b"D", 0).expect("written");
+    assert_eq!(access(), OFlags::RDWR);
+    assert_eq!(std::fs::read(share.host().join("moved")).expect("read"), b"Data");
+}
+
+#[test]
 fn a_name_as_long_as_can_be_and_one_longer() {
     let share = Share::new();
     let longest = "x".repeat(255);
