@@ -116,6 +116,14 @@ pub trait Waiter: Debug + Send + Sync {
         crate::LinkView::default()
     }
 
+    /// True if the client has made a file in the folder of this path through a link, and has listed
+    /// no folder since. A program that saves does so before it deletes the old version. One that
+    /// deletes a tree has to list it first.
+    #[doc(hidden)]
+    fn is_saving_beside(&self, _path: &storage::SmbPath) -> bool {
+        false
+    }
+
     /// Set for an SMB client that repeats requests after a failover without marking them.
     #[doc(hidden)]
     fn repeating_client(&self) -> Option<crate::RepeatingClient> {

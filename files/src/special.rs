@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ::terms::reparse::{TAG_JUNCTION, TAG_NFS, TAG_SYMLINK};
 use identity::Token;
-use storage::{Attributes, Handle, Kind, Special, SpecialKind, Stat};
+use storage::{Attributes, Kind, Special, SpecialKind, Stat};
 
 pub(crate) use self::target::LastName;
 use crate::error::Result;
@@ -117,44 +117,59 @@ impl Share {
 
     /// The attributes of a special file for an SMB client that has opened it. It blocks.
     pub(crate) fn stat_of_special(self: &Arc<Self>, token: &Token, special: &Special, view: LinkView) -> Result<Stat> {
-        let target = self.target_for(token, special, view)?;
-        Ok(own_stat(special, view, target.as_ref()))
+        let target = self.look_at_target(token, special, view)?;
+        Ok(own_stat(special, view, target))
     }
 
-    /// The attributes of a special file in a listing. It blocks.
+    /// The attributes of a special file in a listing. None if `hide_unreadable` hides the target of
+    /// a link that the node follows. It blocks.
     ///
-    /// A link that the node follows has its target's sizes and times. Backup programs read as many
-    /// bytes as the listing says, and detect changes by these times.
-    pub(crate) fn listed_stat_of_special(self: &Arc<Self>, token: &Token, special: &Special, view: LinkView) -> Result<Stat> {
-        let target = self.target_for(token, special, view)?;
-        let own = own_stat(special, view, target.as_ref());
-        let Some(target) = target else { return Ok(own) };
-        let with_target = || {
-            if !self.follows_links_for(view) || !self.allowed(token, &target, target.above())?.contains(AccessMask::READ_DATA) {
-                return Ok(own);
+    /// Such a link has its target's sizes and times. Backup programs read as many bytes as the
+    /// listing says, and detect changes by these times.
+    pub(crate) fn listed_stat_of_special(
+        self: &Arc<Self>,
+        token: &Token,
+        special: &Special,
+        view: LinkView,
+    ) -> Result<Option<Stat>> {
+        let target = self.look_at_target(token, special, view)?;
+        let own = own_stat(special, view, target);
+        Ok(match target {
+            _ if !self.follows_links_for(view) => Some(own),
+            Some(target) if target.rights.contains(AccessMask::READ_DATA) => {
+                let Stat { size, allocated, written, changed, .. } = target.stat;
+                Some(Stat { size, allocated, written, changed, ..own })
             }
-            let Stat { size, allocated, written, changed, .. } = target.stat()?;
-            Ok(Stat { size, allocated, written, changed, ..own })
-        };
-        match with_target() {
-            // Another client has just deleted the target.
-            Err(storage::Error::NotFound) => Ok(own),
-            stat => Ok(stat?),
-        }
+            Some(_) if self.config().hide_unreadable => None,
+            Some(_) | None => Some(own),
+        })
     }
 
-    /// Opens the target of a link, if the view depends on that and the user can reach it.
-    fn target_for(self: &Arc<Self>, token: &Token, special: &Special, view: LinkView) -> Result<Option<Handle>> {
-        if special.kind == SpecialKind::Symlink && view.folder_links == FolderLinks::ByTarget {
-            self.open_target_of(token, special)
-        } else {
-            Ok(None)
+    /// Looks at the target of a link, if the view depends on that and the share has it.
+    fn look_at_target(self: &Arc<Self>, token: &Token, special: &Special, view: LinkView) -> Result<Option<LinkTarget>> {
+        if special.kind != SpecialKind::Symlink || view.folder_links != FolderLinks::ByTarget {
+            return Ok(None);
+        }
+        let Some(target) = self.open_target_of(token, special)? else { return Ok(None) };
+        let look = || Ok(LinkTarget { stat: target.stat()?, rights: self.allowed(token, &target, target.above())? });
+        match look() {
+            // Another client has just deleted the target, or the node's user may not look at it.
+            Err(storage::Error::NotFound | storage::Error::AccessDenied) => Ok(None),
+            looked => Ok(Some(looked?)),
         }
     }
 }
 
-/// The attributes of the special file itself. `target` is the file or folder that a link leads to.
-fn own_stat(special: &Special, view: LinkView, target: Option<&Handle>) -> Stat {
+/// The file or folder that a link leads to.
+#[derive(Clone, Copy)]
+struct LinkTarget {
+    stat: Stat,
+    /// The user's rights to it. They are empty if the user may not traverse a folder above it.
+    rights: AccessMask,
+}
+
+/// The attributes of the special file itself.
+fn own_stat(special: &Special, view: LinkView, target: Option<LinkTarget>) -> Stat {
     let file = SpecialFile::of(special);
     let is_junction = view.folder_links == FolderLinks::ByTarget && file.without_mark(JUNCTION_MARK).is_some();
     let tag = match special.kind {
@@ -166,7 +181,8 @@ fn own_stat(special: &Special, view: LinkView, target: Option<&Handle>) -> Stat 
         FolderLinks::None => false,
         FolderLinks::ByFinalSeparator => matches!(file.unmarked_target().last(), Some(b'/' | b'\\')),
         FolderLinks::ByTarget => {
-            is_junction || file.without_mark(FOLDER_MARK).is_some() || target.is_some_and(|target| target.kind() == Kind::Directory)
+            let leads_to_folder = target.is_some_and(|target| target.stat.kind == Kind::Directory && !target.rights.is_empty());
+            is_junction || file.without_mark(FOLDER_MARK).is_some() || leads_to_folder
         }
     };
     let kind = if is_folder { Kind::Directory } else { Kind::File };

@@ -4,6 +4,7 @@ mod borrowed;
 mod client_kind;
 mod creates;
 mod repeat_window;
+mod saving;
 mod slots;
 mod usage;
 
@@ -24,6 +25,7 @@ pub(crate) use self::client_kind::ClientKind;
 use self::client_kind::ClientTraits;
 use self::creates::RunningCreates;
 use self::repeat_window::RepeatWindow;
+use self::saving::Saving;
 use self::slots::Slots;
 pub(crate) use self::usage::Usage;
 use crate::connection::Connection;
@@ -122,6 +124,7 @@ pub(crate) struct Tree {
     /// The user's standing when the opens of this tree connect were last checked. IPC$ has none.
     pub(crate) standing: Mutex<Option<files::Standing>>,
     posix_share: OnceLock<Arc<Share>>,
+    pub(crate) saving: Saving,
     pub(crate) repeats: RepeatWindow,
     _charged: Charged,
 }
@@ -310,8 +313,16 @@ impl Session {
             Target::Disk(share) => Some(share.config().standing(&self.logon_token())).into(),
             Target::Pipes(_) => None.into(),
         };
-        let tree =
-            Arc::new(Tree { id, target, standing, posix_share, repeats, encrypts: AtomicBool::new(false), _charged: charged });
+        let tree = Arc::new(Tree {
+            id,
+            target,
+            standing,
+            posix_share,
+            saving: Saving::default(),
+            repeats,
+            encrypts: AtomicBool::new(false),
+            _charged: charged,
+        });
         trees.insert(id, Arc::clone(&tree));
         Ok(tree)
     }

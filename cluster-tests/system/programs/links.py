@@ -63,11 +63,12 @@ def sambas_client_uses_links(cluster: Cluster) -> None:
     equal(sizes, dict.fromkeys(["./best/one", "./best/all/one", "./films/one"], len(FILM)))
     cluster.smbclient("samba", f"cd best/all; put {backup} part; rename part two; cd /best; rename one first")
     equal(os.readlink(host / "best/first"), "../films/one")
+    assert "NT_STATUS" not in cluster.smbclient("samba", f"cd best/all; put {backup} part; del two; rename part two")
     has(cluster.smbclient("samba", "rmdir best"), "NOT_EMPTY")
-    cluster.smbclient("samba", "deltree best")
+    cluster.smbclient("samba", f"put {backup} best/all/three; deltree best")
     cluster.smbclient("samba", "rmdir best/all; deltree best")
     assert not (host / "best").exists()
-    equal(sorted(os.listdir(host / "films")), ["one", "two"])
+    equal(sorted(os.listdir(host / "films")), ["one", "three", "two"])
     assert "looks empty" not in cluster.logs()
 
 
@@ -171,6 +172,9 @@ def no_link_leads_out_or_past_a_right(cluster: Cluster) -> None:
         equal((target, outcome(client.get, "link")), (target, expected))
         equal((target, entries(client, "")["link"]), (target, (FILE_LINK, SYMLINK, len(FILM) if expected == "OK" else 0)))
         equal(client.change_name("link"), "OK")
+    client.make_link("best/private", symlink("../private"))
+    cluster.do("share", "set", "fenced", "hide_unreadable=true")
+    equal(set(entries(client, "best")), {".", "..", "one", "all"})
     cluster.do("share", "add", "inner", "--path", host / "best", "permissions=unix")
     equal(outcome(Smb("carol", "inner", cluster.host(1)).get, "one"), "STOPPED_ON_SYMLINK")
 
@@ -191,7 +195,7 @@ def an_open_outlasts_its_link_and_its_node(cluster: Cluster) -> None:
         first = windows(cluster, 3, fault)
         rival = windows(cluster, 1, fault)
         asked = smb.durable_lease(smb.R | smb.W | smb.H)
-        request = smb.create_request("best/all/one", (MAY_WRITE, 0, smb.OPEN, 0), asked)
+        request = smb.create_request("best/all/one", (MAY_WRITE | MAY_DELETE, 0, smb.OPEN, 0), asked)
         file = first.call(smb.CREATE, request)[128:144]
         equal(first.call(smb.CREATE, request, smb.REPLAY)[128:144], file)
         equal(rival.change_name("best/all"), "OK")
@@ -200,8 +204,9 @@ def an_open_outlasts_its_link_and_its_node(cluster: Cluster) -> None:
             second = Smb("alice", fault, cluster.host(2), guid=first.guid, previous=first.session)
             again = second.open("best/all/one", MAY_WRITE, contexts=reconnect(file, asked), shared=0)
             second.write(again, b"a remake")
+            second.name(again, "remake")
             second.close(again)
-        equal((host / "films/one").read_bytes(), b"a remake")
+        equal((host / "remake").read_bytes(), b"a remake")
 
 
 def check_links() -> None:

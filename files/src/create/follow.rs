@@ -55,7 +55,7 @@ impl Share {
         let Some(resolved) = caller.run_opening(self, Cost::Long, resolve).await?.0 else { return Ok(None) };
         let mark = if resolved.is_named_by_link { NAMED_BY_LINK } else { BEHIND_LINK };
         let deletes_existing = wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) && !is_new && !is_of_stream;
-        if deletes_existing && forbids_deletion(mark, view.follower) {
+        if deletes_existing && forbids_deletion(caller, mark, &resolved.path) {
             return Ok(None);
         }
         Ok(Some(Wanted { path: resolved.path, options: wanted.options | mark, ..wanted }))
@@ -75,15 +75,23 @@ impl Share {
     }
 }
 
-/// True if an open with these options must not delete its file.
-fn forbids_deletion(options: CreateOptions, follower: LinkFollower) -> bool {
-    options.contains(NAMED_BY_LINK) || options.contains(BEHIND_LINK) && follower == LinkFollower::NodeExceptToDelete
+/// True if an open through a link must not delete the file at this real path.
+fn forbids_deletion(caller: &Caller<'_>, options: CreateOptions, path: &SmbPath) -> bool {
+    let may_delete_a_tree =
+        caller.waiter.link_view().follower == LinkFollower::NodeExceptToDelete && !caller.waiter.is_saving_beside(path);
+    options.contains(NAMED_BY_LINK) || may_delete_a_tree
 }
 
 impl Open {
+    /// True if the node has followed a link on the client's path.
+    #[doc(hidden)]
+    pub fn is_through_link(&self) -> bool {
+        self.options.intersects(THROUGH_LINK)
+    }
+
     /// Fails if the client has reached the file through a link, and may not mean to delete it.
     pub(crate) fn check_deletion_through_link(&self, caller: &Caller<'_>) -> Result<()> {
-        if !self.is_stream() && forbids_deletion(self.options, caller.waiter.link_view().follower) {
+        if self.is_through_link() && !self.is_stream() && forbids_deletion(caller, self.options, &self.path()) {
             return Err(FileError::AccessDenied.into());
         }
         Ok(())

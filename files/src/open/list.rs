@@ -156,7 +156,7 @@ impl Viewer<'_> {
         match folder.entry(name) {
             _ if is_unreadable || share.vetoes(&name.host_text()) => Ok(None),
             Ok(Object::Special(special)) => {
-                Ok(Some(Entry { stat: share.listed_stat_of_special(token, &special, links)?, ..entry }))
+                Ok(share.listed_stat_of_special(token, &special, links)?.map(|stat| Entry { stat, ..entry }))
             }
             // Another client has just put a file in the link's place.
             Ok(Object::File(file)) => self.view_of(folder, Entry { id: file.id(), stat: file.stat()?, ..entry }, None),

@@ -49,7 +49,6 @@ enum Step {
 struct Walk<'a> {
     /// The share, or one of its snapshots.
     share: &'a Arc<Share>,
-    token: &'a Token,
     /// The names from the top of the share to the present position.
     names: Vec<Name>,
     /// The rest of the path.
@@ -61,7 +60,7 @@ impl Share {
     /// follow, leaves the share, or loops. It blocks.
     pub(crate) fn resolve_links(self: &Arc<Self>, token: &Token, path: &SmbPath, last: LastName) -> Result<Option<Resolved>> {
         let steps = path.names().iter().cloned().map(Step::Enter).collect();
-        let mut walk = Walk { share: self, token, names: Vec::new(), steps };
+        let mut walk = Walk { share: self, names: Vec::new(), steps };
         let mut links = 0;
         let mut is_named_by_link = false;
         for _ in 0..WALKS_MAX {
@@ -69,6 +68,9 @@ impl Share {
                 break;
             }
             if let Some(link) = walk.rewind_to_link(last)? {
+                if !self.rights_to_special(token, &link)?.contains(AccessMask::READ_ATTRIBUTES) {
+                    return Err(AccessDenied.into());
+                }
                 links += 1;
                 is_named_by_link |= walk.steps.is_empty();
                 if links > LINKS_MAX || !walk.follow(&link)? {
@@ -76,22 +78,37 @@ impl Share {
                 }
             } else if walk.steps.is_empty() {
                 return Ok((links > 0).then(|| Resolved { path: path.clone().with_names(walk.names), is_named_by_link }));
-            } else if walk.open()?.kind() != Kind::Directory {
+            } else {
                 // The next step is `..`, which only a folder has.
-                return Err(PathNotFound.into());
+                self.check_passing(token, &walk.position()?)?;
+                if walk.open()?.kind() != Kind::Directory {
+                    return Err(PathNotFound.into());
+                }
             }
         }
         Ok(None)
     }
 
-    /// Opens the file or folder that a link leads to. None if the user cannot reach one in the
-    /// share. It blocks.
+    /// Opens the file or folder that a link leads to. None if that is not in the share. The caller
+    /// has to check the user's rights to it. It blocks.
     pub(super) fn open_target_of(self: &Arc<Self>, token: &Token, link: &Special) -> Result<Option<Handle>> {
         let open = || {
             let live = self.view.version.as_ref().map_or_else(|| link.path.clone(), |version| version.live_path(link.path.clone()));
             let path = live.seen_from(&self.live().view.top).ok_or(NotFound)?;
+            let mut walk = Walk::at(self, &path.parent().ok_or(NotFound)?);
+            if !walk.follow(link)? || !walk.advance()? {
+                return Err(NotFound.into());
+            }
+            // A listing can have thousands of links, and most name their target directly.
+            if walk.steps.is_empty() {
+                match walk.open() {
+                    // The storage fails so at a further link.
+                    Err(Error::File(AccessDenied | PathNotFound)) => {}
+                    opened => return opened,
+                }
+            }
             let target = self.resolve_links(token, &path, LastName::Follow)?.ok_or(NotFound)?;
-            Walk { share: self, token, names: target.path.names().to_vec(), steps: VecDeque::new() }.open()
+            Walk::at(self, &target.path).open()
         };
         match open() {
             Err(Error::File(AccessDenied | InvalidName | NotFound | PathNotFound | TooLong)) => Ok(None),
@@ -100,7 +117,11 @@ impl Share {
     }
 }
 
-impl Walk<'_> {
+impl<'a> Walk<'a> {
+    fn at(share: &'a Arc<Share>, path: &SmbPath) -> Walk<'a> {
+        Walk { share, names: path.names().to_vec(), steps: VecDeque::new() }
+    }
+
     /// The present position as a path of the volume. A snapshot of a subfolder lacks all others.
     fn position(&self) -> Result<SmbPath> {
         let live = self.share.live().in_volume(SmbPath::default().below(&self.names));
@@ -110,11 +131,9 @@ impl Walk<'_> {
         }
     }
 
-    /// Opens the entry at the present position, if the user may traverse the folders above it.
+    /// Opens the entry at the present position.
     fn open(&self) -> Result<Handle> {
-        let path = self.position()?;
-        self.share.check_passing(self.token, &path)?;
-        let entry = self.share.volume.open_existing(&path)?;
+        let entry = self.share.volume.open_existing(&self.position()?)?;
         if self.share.reaches(&entry.path()) { Ok(entry) } else { Err(NotFound.into()) }
     }
 
@@ -156,9 +175,6 @@ impl Walk<'_> {
     /// Puts the text of a link before the other steps. False if the text is an absolute path
     /// outside the share.
     fn follow(&mut self, link: &Special) -> Result<bool> {
-        if !self.share.rights_to_special(self.token, link)?.contains(AccessMask::READ_ATTRIBUTES) {
-            return Err(AccessDenied.into());
-        }
         let text = Path::new(OsStr::from_bytes(&link.target));
         for component in text.components().rev() {
             match component {

@@ -132,6 +132,9 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
     }
     tree.note_open_since(standing);
     drop(loan);
+    if created.action == CreateAction::Created && created.open.is_through_link() {
+        tree.saving.begin(&created.open.path());
+    }
     if created.action == CreateAction::Created
         && context.has_request_keys()
         && let Some(voiding) = created.open.voiding_of_mark(&context.life.service)

@@ -1,6 +1,6 @@
 //! QUERY_DIRECTORY (MS-SMB2 3.3.5.18, MS-FSA 2.1.5.6.3).
 
-use files::{Entry, ListRequest, short_name};
+use files::{Entry, ListRequest, Name, short_name};
 
 use super::{Answer, malformed, posix, transfer};
 use crate::ntstatus::status;
@@ -21,6 +21,10 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         return Err(NtStatus::INVALID_INFO_CLASS);
     }
     open.check_listing().map_err(status)?;
+    // A pattern without wildcards only looks one name up.
+    if Name::file(&request.pattern).is_err() {
+        context.tree()?.saving.end();
+    }
     let budget = request.output_length as usize;
     if class.is_some_and(|class| budget < class.fixed_length()) {
         return Err(NtStatus::INFO_LENGTH_MISMATCH);

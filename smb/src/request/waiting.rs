@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use files::budget::Memory;
-use files::{LinkView, Open, Origin, Purpose, RepeatingClient, Share, TooManyWaiting, Waiter};
+use files::{LinkView, Open, Origin, Purpose, RepeatingClient, Share, SmbPath, TooManyWaiting, Waiter};
 use lease::OpenId;
 use tokio_util::sync::CancellationToken;
 
@@ -104,6 +104,10 @@ impl Waiter for Context {
             self.session.as_ref().map_or(ClientKind::Library, |session| session.client_traits.kind())
         };
         kind.link_view()
+    }
+
+    fn is_saving_beside(&self, path: &SmbPath) -> bool {
+        self.tree.as_ref().is_some_and(|tree| tree.saving.is_beside(path))
     }
 
     fn repeating_client(&self) -> Option<RepeatingClient> {

@@ -55,8 +55,11 @@ impl ClientTraits {
     /// Notes a CREATE without the POSIX extensions.
     pub(crate) fn note_create(&self, negotiated: &Negotiated, contexts: &CreateContexts<'_>) {
         let asks_for_maximal_access = contexts.maximal_access.is_some();
+        // After a failover Windows may send only reconnects, which have no further contexts.
+        let reconnects = contexts.durable_reconnect.is_some() || contexts.durable_reconnect_v2.is_some();
+        let has_contexts_of_windows = asks_for_maximal_access || reconnects && !contexts.on_disk_id;
         // pysmb sends the contexts of Windows, but speaks only the oldest dialect.
-        if asks_for_maximal_access && negotiated.dialect > Dialect::SMB_2_0_2 {
+        if has_contexts_of_windows && negotiated.dialect > Dialect::SMB_2_0_2 {
             self.is_windows.store(true, Ordering::Relaxed);
         }
         // Linux asks for the file's id in every CREATE. With 3.1.1 it always offers POSIX.
