@@ -8,7 +8,7 @@ use storage::{Handle, Kind};
 use tenure_boxed::boxed;
 
 use super::Open;
-use super::write::{FILE_BYTES_MAX, check_room};
+use super::write::{FILE_BYTES_MAX, check_end};
 use crate::caller::Caller;
 use crate::create::Wanted;
 use crate::error::{Error, Result};
@@ -152,10 +152,10 @@ impl Open {
         // Last, so that the data is as new as for a read.
         source.ask(caller, &Operation::Read { range: Some(ByteRange::new(from, length)) }).await?;
         let (source, run) = (Arc::clone(&source.handle), run.to_vec());
-        let may_make_holes = self.may_make_holes();
+        let is_always_sparse = self.is_always_sparse();
         let copy = move |handle: &Handle| {
-            if !may_make_holes {
-                check_room(handle, to, length)?;
+            if !is_always_sparse {
+                check_end(handle, to.saturating_add(length))?;
             }
             let mut copied = Copied::default();
             for extent in run {

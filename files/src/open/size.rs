@@ -5,7 +5,7 @@ use storage::{Handle, Kind};
 use tenure_boxed::boxed;
 
 use super::Open;
-use super::write::{FILE_BYTES_MAX, check_room};
+use super::write::{FILE_BYTES_MAX, check_end};
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::notify::Event;
@@ -22,10 +22,10 @@ impl Open {
         if self.is_finder_info() {
             return self.keep_info_length(bytes);
         }
-        if self.may_make_holes() {
+        if self.is_always_sparse() {
             return self.resize(caller, bytes, Handle::set_len).await;
         }
-        self.resize(caller, bytes, |handle, bytes| check_room(handle, bytes, 0).and_then(|()| handle.set_len(bytes))).await
+        self.resize(caller, bytes, |handle, bytes| check_end(handle, bytes).and_then(|()| handle.set_len(bytes))).await
     }
 
     /// Reserves space for the file. The space is rounded up to whole units, and less than the size cuts the file off.

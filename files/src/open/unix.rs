@@ -21,8 +21,8 @@ impl Open {
         self.options.contains(POSIX_EXTENSIONS)
     }
 
-    /// True if the open may extend its file by more than the disk has room for.
-    pub(super) fn may_make_holes(&self) -> bool {
+    /// True if the open's file counts as sparse without the mark, as each file does in POSIX.
+    pub(super) fn is_always_sparse(&self) -> bool {
         self.is_posix || self.has_posix_extensions()
     }
 

@@ -17,7 +17,7 @@ use crate::terms::AccessMask;
 /// 64 TiB fits, together with its own tables. The file system may allow less.
 pub const FILE_BYTES_MAX: u64 = (1 << 48) - (64 << 10);
 /// The limit of NTFS with clusters of 4 KiB. A volume below that size refuses a larger file as
-/// invalid, unless the file is sparse (smb2.rw.invalid).
+/// invalid, and is full for a file of just that size, unless the file is sparse (smb2.rw.invalid).
 const SMALL_VOLUME_FILE_BYTES_MAX: u64 = (1 << 44) - (64 << 10);
 
 /// Where a write goes.
@@ -54,14 +54,14 @@ impl Open {
         let cost = Cost::short_if(data.len() <= SHORT_BYTES_MAX);
         // Where the end is shows when it is written: until then it may be anywhere.
         let range = if let WriteAt::Offset(offset) = at { Some(ByteRange::new(offset, length)) } else { None };
-        let may_make_holes = self.may_make_holes();
+        let is_always_sparse = self.is_always_sparse();
         let write = move |handle: &Handle| {
             let mark = handle.sync_mark();
             let offset = match at {
                 WriteAt::End => handle.append(&data)?,
                 WriteAt::Offset(offset) => {
-                    if !may_make_holes {
-                        check_room(handle, offset, length)?;
+                    if !is_always_sparse {
+                        check_end(handle, offset.saturating_add(length))?;
                     }
                     handle.write_at(&data, offset)?;
                     offset
@@ -180,23 +180,21 @@ impl Open {
     }
 }
 
-/// Checks whether there is room for data behind the end of a file, and for what would lie in between. The host would leave a hole there; clients
-/// know files that take the room that they say they have, unless they are sparse.
-pub(super) fn check_room(handle: &Handle, offset: u64, length: u64) -> storage::Result<()> {
-    if offset == 0 || offset <= handle.size()? {
+/// Applies the limit of NTFS to the new end of a file that is not marked sparse.
+///
+/// The free space does not count, because a hole takes none on the host. Most clients leave holes
+/// without marking the file.
+pub(super) fn check_end(handle: &Handle, end: u64) -> storage::Result<()> {
+    if end < SMALL_VOLUME_FILE_BYTES_MAX {
         return Ok(());
     }
     let Stat { size, attributes, .. } = handle.stat()?;
-    if attributes.contains(Attributes::SPARSE) {
+    if end <= size || attributes.contains(Attributes::SPARSE) {
         return Ok(());
     }
-    let end = offset.checked_add(length).ok_or(storage::Error::InvalidParameter)?;
     let space = handle.volume().space()?;
-    let available = space.available_units.saturating_mul(space.unit_bytes);
-    // Another node may have made the file longer than this node's mount knew.
-    if end.saturating_sub(size) <= available {
+    if space.total_units.saturating_mul(space.unit_bytes) > SMALL_VOLUME_FILE_BYTES_MAX {
         return Ok(());
     }
-    let is_small = space.total_units.saturating_mul(space.unit_bytes) <= SMALL_VOLUME_FILE_BYTES_MAX;
-    Err(if is_small && end > SMALL_VOLUME_FILE_BYTES_MAX { storage::Error::InvalidParameter } else { storage::Error::DiskFull })
+    Err(if end > SMALL_VOLUME_FILE_BYTES_MAX { storage::Error::InvalidParameter } else { storage::Error::DiskFull })
 }
