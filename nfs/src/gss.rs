@@ -20,8 +20,10 @@ use crate::credential::Credential;
 use crate::onc::{self, AuthError, HEAD_BYTES, RPCSEC_GSS};
 use crate::xdr::{Reader, Writer};
 
-/// Kerberos' object identifier for SECINFO. Linux expects no tag and no length of DER before it.
-pub(crate) const KERBEROS: [u8; 9] = [0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 1, 2, 2];
+/// Kerberos' object identifier for SECINFO. A Mac knows it only with the tag and length of DER, and
+/// Linux only without them. The Mac's form comes first, since a Mac skips no padding of the other.
+pub(crate) const KERBEROS_OIDS: [&[u8]; 2] = [&KERBEROS_DER, KERBEROS_DER.split_at(2).1];
+const KERBEROS_DER: [u8; 11] = [6, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 1, 2, 2];
 /// The values of rpc_gss_service_t.
 pub(crate) const SERVICES: [(u32, NfsSecurity); 3] = [(1, NfsSecurity::Krb5), (2, NfsSecurity::Krb5i), (3, NfsSecurity::Krb5p)];
 /// The most that a verifier and the encryption add to a reply.

@@ -12,7 +12,7 @@ use crate::attributes::ACL;
 use crate::client::Client;
 use crate::credential::Credential;
 use crate::decode::{OnFile, Operation, Place, StateProtection};
-use crate::gss::{KERBEROS, SERVICES};
+use crate::gss::{KERBEROS_OIDS, SERVICES};
 use crate::handle::FileHandle;
 use crate::onc::{AUTH_SYS, RPCSEC_GSS};
 use crate::op::Op;
@@ -219,12 +219,14 @@ impl Compound {
             (share.map_or(NfsSecurity::Sys, |share| share.nfs_security), self.life.kerberos_domain().is_some());
         // A client takes the first flavor that it can use, so the share's own level comes first.
         let services = SERVICES.iter().filter(|(_, security)| has_kerberos && *security >= least);
-        self.out.count(services.clone().count() + usize::from(least == NfsSecurity::Sys));
+        self.out.count(services.clone().count() * KERBEROS_OIDS.len() + usize::from(least == NfsSecurity::Sys));
         if least == NfsSecurity::Sys {
             self.out.u32(AUTH_SYS);
         }
-        for (service, _) in services {
-            self.out.u32(RPCSEC_GSS).bytes(&KERBEROS).u32(0).u32(*service);
+        for oid in KERBEROS_OIDS {
+            for (service, _) in services.clone() {
+                self.out.u32(RPCSEC_GSS).bytes(oid).u32(0).u32(*service);
+            }
         }
         Ok(())
     }

@@ -125,8 +125,11 @@ fn a_weaker_request_learns_the_levels_and_nothing_else() {
     let stage = demanding(NfsSecurity::Krb5i);
     let mut client = workstation(&stage, TERMS);
     let (made, top) = (client.create("file"), client.top.clone());
-    let flavor = |service| xdr().u32(RPCSEC_GSS).opaque([0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 1, 2, 2]).words(&[0, service]);
-    let levels = Reader(xdr().count(2).then(&flavor(KRB5I)).then(&flavor(KRB5P)).0);
+    let der = [6, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 1, 2, 2];
+    let flavor = |oid: &[u8], service| xdr().u32(RPCSEC_GSS).opaque(oid).words(&[0, service]);
+    let for_macs = flavor(&der, KRB5I).then(&flavor(&der, KRB5P));
+    let for_linux = flavor(&der[2..], KRB5I).then(&flavor(&der[2..], KRB5P));
+    let levels = Reader(xdr().count(4).then(&for_macs).then(&for_linux).0);
     for context in [None, Some(Context::of(stage.address, "alice", KRB5))] {
         client.connection.context = context;
         assert_eq!(client.run(&[op(Op::PutRootFh), lookup(SHARE)]).status, Status::WrongSec);
@@ -139,7 +142,7 @@ fn a_weaker_request_learns_the_levels_and_nothing_else() {
         assert_eq!(client.run(&[op(Op::PutRootFh), op(Op::SecInfo).opaque(SHARE)]).ok(), levels);
         assert_eq!(client.on(&top, op(Op::SecInfo).opaque("missing")).ok(), levels);
         assert_eq!(client.on(&made.file, op(Op::SecInfoNoName).u32(0)).ok(), levels);
-        assert_eq!(client.run(&[op(Op::PutRootFh), op(Op::SecInfo).opaque(OTHER)]).ok().words(), [4, 1]);
+        assert_eq!(client.run(&[op(Op::PutRootFh), op(Op::SecInfo).opaque(OTHER)]).ok().words(), [7, 1]);
     }
 }
 
