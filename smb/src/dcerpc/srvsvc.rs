@@ -70,6 +70,8 @@ async fn list(
     let rows: Result<Vec<_>, u32> = match level {
         501 if operation == SHARE_ENUM_STICKY => Err(win32::INVALID_LEVEL),
         501 if !token.is_administrator() => Err(win32::ACCESS_DENIED),
+        // File managers try without a user first, and ask for a password only after a refusal.
+        _ if token.is_anonymous() && names.is_empty() => Err(win32::ACCESS_DENIED),
         _ => names
             .iter()
             .map(|config| (&*config.name, &*config.comment))
