@@ -1,1 +1,1 @@
-"""Active Directory, with a real domain controller."""
+"""Active Directory and MIT Kerberos, with a real domain controller or KDC."""

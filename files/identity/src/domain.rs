@@ -14,6 +14,7 @@ mod names;
 #[doc(hidden)]
 pub mod program;
 mod trusts;
+mod unix_realm;
 #[doc(hidden)]
 pub mod winbind;
 
@@ -40,6 +41,8 @@ pub use self::membership::{Membership, Node, SidMap};
 pub use self::names::{Named, Query, SidType, account_domain, look_up};
 #[doc(hidden)]
 pub use self::trusts::TRANSLATED_MAX;
+#[doc(hidden)]
+pub use self::unix_realm::NameServiceError;
 use crate::Sid;
 #[doc(hidden)]
 pub use crate::auth::kerberos::verdict_in;

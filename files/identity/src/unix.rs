@@ -49,17 +49,23 @@ impl UnixId {
     }
 }
 
-/// ENOENT means "not found" too (getpwnam(3)). A host says so while `nsswitch.conf` still names a winbind that was stopped.
-fn found<T>(answer: nix::Result<Option<T>>) -> nix::Result<Option<T>> {
+/// Reads an answer of the name service. ENOENT means "not found" too (getpwnam(3)). A host says so
+/// while `nsswitch.conf` still names a winbind or sssd that was stopped.
+#[doc(hidden)]
+pub fn found<T>(answer: nix::Result<Option<T>>) -> nix::Result<Option<T>> {
     if matches!(answer, Err(HostError::ENOENT)) { Ok(None) } else { answer }
 }
 
 /// The uid, the primary group and the other groups that the host's name service gives a user. It blocks.
 pub fn ids_on_host(name: &str) -> nix::Result<Option<Vec<UnixId>>> {
-    let Some(user) = found(User::from_name(name))? else { return Ok(None) };
+    found(User::from_name(name))?.map(ids_of).transpose()
+}
+
+/// The same ids for a user who was looked up already. It blocks.
+pub(crate) fn ids_of(user: User) -> nix::Result<Vec<UnixId>> {
     let groups = getgrouplist(&CString::new(user.name).map_err(|_| nix::Error::EINVAL)?, user.gid)?;
     let groups = [user.gid].into_iter().chain(groups).map(|gid| UnixId::Group(gid.as_raw()));
-    Ok(Some([UnixId::User(user.uid.as_raw())].into_iter().chain(groups).collect()))
+    Ok([UnixId::User(user.uid.as_raw())].into_iter().chain(groups).collect())
 }
 
 /// The gid that the host's name service gives a group. It blocks.

@@ -75,6 +75,12 @@ impl Ids {
             None => {
                 let ids = ask_host(move || unix::ids_on_host(&name)).await.map_err(NoIds::Outage)?;
                 let ids = ids.ok_or_else(|| {
+                    if user.contains('\\') {
+                        return missing(&format!(
+                            "the host has to know the plain name at the logon, and the cluster may have no id map or controllers. \
+                             For root, an instance or another realm, run tenure domain set sid_map+=S-1-22-1-UID={sid}"
+                        ));
+                    }
                     missing(&format!("run tenure user set '{user}' uid=N gid=N, or make the user known to the host"))
                 })?;
                 Ok(ids.into_iter().map(|id| (sid.clone(), id)).collect())

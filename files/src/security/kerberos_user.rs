@@ -45,7 +45,10 @@ struct HostIds {
 impl KerberosUser {
     /// Charges the user's machine for the logon.
     pub fn new(name: String, token: Token, machine: &Arc<Client>) -> std::result::Result<KerberosUser, OverBudget> {
-        let charged = [machine.charge(Kept::Session)?, machine.charge(Kept::Buffer(token.domain_groups().len() * GROUP_BYTES))?];
+        let charged = [
+            machine.charge(Kept::Session)?,
+            machine.charge(Kept::Buffer(token.domain_groups().len().max(token.gids().len()) * GROUP_BYTES))?,
+        ];
         let (sid, (of_host, homes_prepared)) = (token.user().clone(), Default::default());
         Ok(KerberosUser { name, sid, token: Arc::new(token).into(), of_host, homes_prepared, _charged: charged })
     }

@@ -110,6 +110,12 @@ async fn sid_of(ace: &Ace, ids: &Ids) -> Option<Vec<u8>> {
         (Ok(number), _) => ids.sid(if ace.flags & NFS_GROUP == 0 { UnixId::User(number) } else { UnixId::Group(number) }),
         (_, Ok(sid)) => sid,
         (Err(_), Err(_)) => match ids.sid_named(&ace.who).await {
+            // A user and a group of the host can have one name, and the lookup finds the user.
+            Some(sid) if ace.flags & NFS_GROUP != 0 && UnixId::of(sid.as_bytes()).is_some_and(UnixId::is_user) => {
+                let name = ace.who.split('@').next()?.to_owned();
+                let gid = super::host::ask_host(move || identity::unix::gid_on_host(&name)).await.ok()??;
+                ids.sid(UnixId::Group(gid))
+            }
             Some(sid) => sid,
             // A client with full names in its name service appends its own domain of NFSv4 to them.
             None => ids.sid_named(ace.who.rsplit_once('@').filter(|(full, _)| full.contains(['@', '\\']))?.0).await?,

@@ -49,7 +49,7 @@ fn digest(hash: &[u8; 16]) -> String {
 
 /// True if this SID alone makes a user of the domain an administrator.
 fn confers_role(domain: &Domain, sid: &Sid) -> bool {
-    let member = Member { sid: sid.clone(), domain: String::new(), name: String::new(), groups: Vec::new() };
+    let member = Member { sid: sid.clone(), domain: String::new(), name: String::new(), groups: Vec::new(), host_ids: Vec::new() };
     domain.token(Arc::new(member)).is_administrator()
 }
 

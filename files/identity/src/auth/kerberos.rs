@@ -71,6 +71,8 @@ pub(crate) enum KerberosError {
     Pac(String),
     #[error("the client's Kerberos token was used before, or the node has had a million logons in five minutes")]
     Replay,
+    #[error(transparent)]
+    NameService(crate::domain::NameServiceError),
 }
 
 /// A client whose ticket is accepted.

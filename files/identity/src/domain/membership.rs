@@ -82,10 +82,19 @@ impl Domain {
     /// The SIDs in a user's ticket, those that the SID maps add, and the Unix ids of all of them.
     pub(crate) fn token(&self, member: Arc<Member>) -> Token {
         let (version, files, membership) = (self.0.version.load(Ordering::SeqCst), self.files(), self.membership());
-        let own = || member.groups.iter().chain([&member.sid]);
+        let of_host: Vec<Sid> = member.host_ids.iter().map(|id| id.sid()).collect();
+        let own = || member.groups.iter().chain([&member.sid]).chain(&of_host);
         let mapped = own().flat_map(|sid| [&files.sid_map, &membership.sid_map].map(|map| map.get(sid))).flatten().flatten();
         let token = Token::of_user(member.sid.clone(), &mapped.chain(&member.groups).cloned().collect::<Vec<Sid>>());
-        let ids = if membership.ids.is_empty() { Vec::new() } else { unix_ids(&membership.ids, &member, &token) };
+        let ids = if !membership.ids.is_empty() {
+            unix_ids(&membership.ids, &member, &token)
+        } else if token.uid().is_none() {
+            member.host_ids.clone()
+        } else {
+            Vec::new()
+        };
+        // A share's lists bind the host's account even if the SID map gives the user other ids.
+        let token = of_host.iter().fold(token, Token::with_group);
         token.with_ids(&ids).of_member(member, version)
     }
 

@@ -11,7 +11,7 @@ use rpc::NearNames;
 
 pub(super) use self::cache::Cache;
 use super::controller::Controller;
-use super::{Domain, winbind};
+use super::{Domain, NameServiceError, winbind};
 use crate::auth::kerberos::Member;
 use crate::auth::upper;
 use crate::{Accounts, Sid};
@@ -97,11 +97,15 @@ pub enum Query {
     },
 }
 
+/// The domain and the account in a name. The domain may be empty.
+pub(super) fn split_name(text: &str) -> (&str, &str) {
+    text.split_once('\\').or_else(|| text.rsplit_once('@').map(|(name, domain)| (domain, name))).unwrap_or(("", text))
+}
+
 impl Query {
     /// Reads `alice`, `EXAMPLE\alice` or `alice@example.net`.
     pub fn of_name(text: &str) -> Query {
-        let (domain, name) =
-            text.split_once('\\').or_else(|| text.rsplit_once('@').map(|(name, domain)| (domain, name))).unwrap_or(("", text));
+        let (domain, name) = split_name(text);
         Query::Name { domain: upper(domain), name: upper(name) }
     }
 }
@@ -158,6 +162,9 @@ pub async fn look_up(accounts: Accounts<'_>, queries: &[Query], anonymous: bool)
     if let Some(domain) = accounts.domain().filter(|_| !anonymous) {
         let open: Vec<_> = queries.iter().zip(&mut found).filter(|(_, found)| found.is_none()).collect();
         domain.look_up(open, false).await;
+        if let Err(error) = domain.look_up_on_host(queries, &mut found).await {
+            tracing::warn!(%error, "the node cannot look up the realm's accounts");
+        }
     }
     found
 }
@@ -241,6 +248,21 @@ impl Domain {
                 named.sid = sid.clone();
             }
         }
+    }
+
+    /// Answers names with the accounts of a Unix realm. These replace the SIDs that are made of
+    /// principals, which only a node that has seen the user's ticket knows.
+    async fn look_up_on_host(&self, queries: &[Query], found: &mut [Option<Named>]) -> Result<(), NameServiceError> {
+        let realm = self.realm();
+        for (query, answer) in queries.iter().zip(found) {
+            let Query::Name { domain, name } = query else { continue };
+            if answer.as_ref().is_none_or(|named| named.domain == realm)
+                && let Some(named) = self.account_on_host(&format!("{domain}\\{}", name.to_lowercase())).await?
+            {
+                *answer = Some(named);
+            }
+        }
+        Ok(())
     }
 
     /// The reason why the last lookup of an account got no answer. None if the domain has answered.

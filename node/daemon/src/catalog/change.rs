@@ -305,12 +305,23 @@ impl CatalogNode {
         // The domain is asked for so many at a time.
         for names in names.chunks(64) {
             let queries: Vec<Query> = names.iter().map(|name| Query::of_name(name)).collect();
-            for ((name, query), named) in names.iter().zip(&queries).zip(look_up(accounts, &queries, false).await) {
-                if let Some(why) = accounts.domain().filter(|_| named.is_none()).and_then(|domain| domain.lookup_problem(query)) {
-                    return Err(Status::failed_precondition(format!(
+            for ((name, query), mut named) in names.iter().zip(&queries).zip(look_up(accounts, &queries, false).await) {
+                let failed = |why: String| {
+                    Status::failed_precondition(format!(
                         "cannot look up {} in its domain: {why}. Try again later, or write a SID. Nothing was changed",
                         quoted(name)
-                    )));
+                    ))
+                };
+                if named.is_none()
+                    && let Some(domain) = accounts.domain()
+                {
+                    // A query has lost the case of its name, which matters to the host.
+                    named = domain.account_on_host(name).await.map_err(|error| failed(error.to_string()))?;
+                    if named.is_none()
+                        && let Some(why) = domain.lookup_problem(query)
+                    {
+                        return Err(failed(why));
+                    }
                 }
                 found.extend(named.filter(|named| fits(name, &named.name)).map(|named| (name.clone(), named.sid)));
             }

@@ -27,7 +27,8 @@ const CAUSES: [(u32, &str); 10] = [
     (0xC000_0234, "the account is locked out"),
 ];
 /// The statuses that the leader gives a logon which no controller has checked.
-const UNCHECKED: [u32; 2] = [0xC000_005E, 0xC000_018D];
+const UNCHECKED: [u32; 2] = [NO_LOGON_SERVERS.0, 0xC000_018D];
+const NO_LOGON_SERVERS: NtStatus = NtStatus(0xC000_005E);
 const WRONG_PASSWORD: NtStatus = NtStatus(0xC000_006A);
 
 /// Whose user a client names.
@@ -53,6 +54,15 @@ impl Acceptor {
             }
             Ok(None) => {}
             Err(error) => step = Err(error),
+        }
+        if let Some(domain) = &self.domain
+            && let State::Kerberos(ticket) = &mut self.state
+            && let Err(error) = domain.add_host_ids(ticket).await
+        {
+            self.problem = Some(error.to_string());
+            self.state = State::Start;
+            status = NO_LOGON_SERVERS;
+            step = Err(AuthError::LogonFailure);
         }
         self.log(client, &step);
         if let Some((domain, member)) = self.domain.as_ref().zip(self.member()).filter(|(_, member)| !member.groups.is_empty())
@@ -121,7 +131,7 @@ impl Acceptor {
             return Err(AuthError::LogonFailure);
         };
         let client = ntlm.admit(message, Identity::User(sid.to_string()), key).map_err(|error| self.refuse_ntlm(error))?;
-        let member = Member { sid, domain, name: user, groups };
+        let member = Member { sid, domain, name: user, groups, host_ids: Vec::new() };
         self.domain.iter().for_each(|domain| domain.remember_user(&member, false));
         self.checked = Some(member);
         Ok(client)

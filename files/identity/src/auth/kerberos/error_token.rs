@@ -24,7 +24,11 @@ pub(in crate::auth) fn error_token(token: &[u8], error: &KerberosError, now: u64
         KerberosError::Modified | KerberosError::NotAes(_) | KerberosError::WrongService(_) | KerberosError::UnknownKey { .. } => {
             (KRB_AP_ERR_MODIFIED, none())
         }
-        KerberosError::Malformed | KerberosError::Expired(_) | KerberosError::Pac(_) | KerberosError::Replay => return None,
+        KerberosError::Malformed
+        | KerberosError::Expired(_)
+        | KerberosError::Pac(_)
+        | KerberosError::Replay
+        | KerberosError::NameService(_) => return None,
     };
     // The names are those that the client has sent, so it learns nothing about the keytab.
     let ticket = request.field(3)?.message(1)?;

@@ -67,7 +67,9 @@ impl Domain {
     /// Checks the first token of a context. The leader gives a new user Unix ids meanwhile.
     #[doc(hidden)]
     pub async fn accept_gss(&self, token: &[u8]) -> Result<GssLogon, TicketRefused> {
-        let Accepted { member, until, reply, dce_style, messages, .. } = self.accept(token).map_err(TicketRefused)?;
+        let mut ticket = self.accept(token).map_err(TicketRefused)?;
+        self.add_host_ids(&mut ticket).await.map_err(|error| TicketRefused(KerberosError::NameService(error)))?;
+        let Accepted { member, until, reply, dce_style, messages, .. } = ticket;
         if dce_style {
             return Err(TicketRefused(KerberosError::Malformed));
         }

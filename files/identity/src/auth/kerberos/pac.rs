@@ -8,6 +8,7 @@ use terms::status::NtStatus;
 use super::crypto::{Key, same};
 use crate::Sid;
 use crate::ndr::Reader;
+use crate::unix::UnixId;
 
 /// Types of buffers (MS-PAC 2.4).
 const LOGON_INFO: u32 = 1;
@@ -24,6 +25,8 @@ pub(crate) struct Member {
     pub(crate) name: String,
     /// The first is the primary group. There is none if the realm is not one of Active Directory.
     pub(crate) groups: Vec<Sid>,
+    /// The uid and then the gids that the host gives a user of a Unix realm.
+    pub(crate) host_ids: Vec<UnixId>,
 }
 
 /// None unless the PAC is whole and signed with the key of its ticket. A KDC outside of Active Directory knows no SIDs, so one is made of the principal.
@@ -54,6 +57,7 @@ pub(super) fn read(pac: &[u8], key: &Key, principal: &str) -> Option<Member> {
         domain: realm.to_owned(),
         name: name.to_owned(),
         groups: Vec::new(),
+        host_ids: Vec::new(),
     })
 }
 
@@ -61,7 +65,7 @@ pub(super) fn read(pac: &[u8], key: &Key, principal: &str) -> Option<Member> {
 #[doc(hidden)]
 pub fn verdict_in(info: &mut Reader<'_>) -> Option<pb::LogonVerdict> {
     const LOGON_GUEST: u32 = 1;
-    let (Member { sid, domain, name, groups }, flags, key) = logon_info(info, false)?;
+    let (Member { sid, domain, name, groups, .. }, flags, key) = logon_info(info, false)?;
     if flags & LOGON_GUEST != 0 {
         return Some(pb::LogonVerdict { status: NtStatus::NO_SUCH_USER.0, ..Default::default() });
     }
@@ -102,5 +106,5 @@ fn logon_info<'a>(info: &mut Reader<'a>, is_of_pac: bool) -> Option<(Member, u32
     }
     // The groups of BUILTIN are each server's own.
     groups.retain(|group| !group.to_string().starts_with("S-1-5-32-"));
-    Some((Member { sid, domain, name, groups }, flags, key))
+    Some((Member { sid, domain, name, groups, host_ids: Vec::new() }, flags, key))
 }
