@@ -1,14 +1,27 @@
 """Checks that no write of a lost machine lands after its clients have gone on, and that operators see each fence (docs/fencing.md)."""
 
+import base64
 import json
+import os
 import stat
 import statistics
+import struct
 import time
 from functools import partial
 from typing import Any
 
 from harness import mounts
-from harness.host import PATIENCE, equal, has, logged, run, suspend, until
+from harness.host import (
+    PATIENCE,
+    equal,
+    folder,
+    has,
+    logged,
+    output,
+    run,
+    suspend,
+    until,
+)
 from harness.machines import NODES, ip, on
 from harness.options import OPTIONS, require_known
 from harness.raw_smb import Returning
@@ -74,6 +87,18 @@ def set_up_key(lab: Lab) -> None:
         has(keyring.read_text(), run("ceph", "auth", "get-key", "client.tenure-fence"))
     equal(stat.S_IMODE(keyring.stat().st_mode), 0o600)
     has(run("ceph", "auth", "get", "client.tenure-fence"), 'mds = "allow *"', "blocklistop=rm")
+
+
+def check_setup_names_a_key_that_ceph_cannot_decode() -> None:
+    """No release knows this cipher, so each treats the key as an old one treats aes256k."""
+    own = folder("ceph")
+    secret = base64.b64encode(struct.pack("<HIIH32x", 99, 1, 1, 32)).decode()
+    (own / "admin").write_text(f"[client.admin]\nkey = {secret}\n")
+    (own / "conf").write_text("[global]\nmon host = 127.0.0.1\n")
+    files = ("--ceph-config", own / "conf", "--ceph-keyring", own / "admin", "--write-to", own / "fence")
+    said = output(os.environ["TENURE_BINARY"], "fence", "setup", "--owner", "root", *files)
+    has(said, "aes256k", "ceph --version")
+    assert secret not in said and "admin.keyring" not in said, said
 
 
 def check_ceph_evicts_a_lost_mount_and_the_node_comes_back() -> None:

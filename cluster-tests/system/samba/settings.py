@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 from pathlib import Path
+from unittest import mock
 
 from harness.cluster import AS_ROOT, Cluster, put
 from harness.host import equal, folder, has, run
@@ -34,6 +35,11 @@ path = /volumes/one
 vfs objects = acl_xattr ceph_snapshots ceph_new
 acl_xattr:security_acl_name = user.NTACL
 """
+# The module answers as Samba's does without winbindd. Samba's package would change the machine's nsswitch.conf.
+STOPPED_WINBIND = "#include <errno.h>\n#include <nss.h>\n" + "".join(
+    f"int _nss_winbind_{call}_r(long key, void *entry, char *buffer, long size, int *error) {{ *error = ENOENT; return NSS_STATUS_UNAVAIL; }}\n"
+    for call in ("getpwnam", "getpwuid", "getgrnam", "getgrgid")
+)
 
 
 def samba(top: Path) -> Path:
@@ -101,3 +107,42 @@ def check_an_ordinary_file_may_be_named_like_a_fork() -> None:
         cluster.smbclient("data", f"put {top}/notes notes:AFP_Resource")
         cluster.fails("could not be converted", "export", "samba")
         equal([(top / name).read_text() for name in ("._notes", "._why?")], ["old", "old"])
+
+
+def check_winbindd_may_be_stopped() -> None:
+    own = folder("nss")
+    (own / "module.c").write_text(STOPPED_WINBIND)
+    run("cc", "-shared", "-fPIC", "-o", own / "libnss_winbind.so.2", own / "module.c")
+    with mock.patch.dict(os.environ, LD_LIBRARY_PATH=str(own)), Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        put(cluster.root / "videos/film")
+        file = samba(cluster.root)
+        file.write_text(f"{file.read_text()}[team]\npath = {put(cluster.root / 'team', None)}\nvalid users = ann gone @left @users\n")
+        file.with_name("map").write_text("nobody = @left\n")
+        (switch := file.with_name("nsswitch.conf")).write_text("passwd: files winbind\ngroup: files winbind\n")
+        run("mount", "--bind", switch, "/etc/nsswitch.conf")
+        cluster.callback(run, "umount", "/etc/nsswitch.conf")
+        cluster.do("import", "samba", file)
+        has(cluster.smbclient("team", user="ann%secret"), "blocks available")
+        has(cluster.smbclient("team", user="ben%secret"), "ACCESS_DENIED")
+        cluster.fails("has no user 'gone'", "fence", "setup", "--owner", "gone")
+
+
+def check_a_file_that_samba_would_misread_is_refused() -> None:
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        put(cluster.root / "videos/film")
+        file = samba(cluster.root)
+        (included := file.with_name("more.conf")).write_text("# More\nread only = yes\n")
+        file.write_text(f"{file.read_text()}include = {included}\n")
+        file.with_name("map").write_text("# Names\nnobody = mapped\n")
+        for changed in (file, included, file.with_name("map")):
+            text = changed.read_text()
+            changed.write_text(text, encoding="utf-16")
+            cluster.refused(f"{changed} is UTF-16", "import", "samba", file)
+            changed.write_text(text, newline="\r")
+            cluster.refused(f"line 1 of {changed} ends in a bare carriage return", "import", "samba", file)
+            run("sh", "-c", cluster.tenure("import", "samba", file, on=1).stderr.split("`")[1])
+            equal(changed.read_bytes().strip(), text.strip().encode())
+        included.write_text("[open]\nguest ok = yes\n", encoding="utf-8-sig")
+        cluster.refused("byte order mark", "import", "samba", file)

@@ -8,6 +8,7 @@ use std::process::Stdio;
 use clap::Args;
 use nix::unistd::{Uid, User};
 use serde::{Deserialize, Serialize};
+use smb::unix;
 use tenure_common::config::{FenceCommands, LocalNode, Period};
 use tenure_common::exit::Failure;
 use tenure_common::output::{Format, Report, print, printable};
@@ -20,6 +21,8 @@ const MON_RIGHTS: &str = r#"allow r, allow command "osd blocklist" with blocklis
 /// The places where Ceph's program looks by itself.
 const CONFIG: &str = "/etc/ceph/ceph.conf";
 const KEYRING: &str = "/etc/ceph/ceph.client.tenure-fence.keyring";
+/// Ceph's library logs this about a keyring whose key it cannot decode.
+const UNDECODABLE_KEY: &str = "type=key val=";
 /// The user of the packaged service.
 const SERVICE_USER: &str = "tenure";
 
@@ -64,6 +67,12 @@ enum CephError {
         "Ceph has not answered within {0}: check with 'ceph status' that this machine reaches its monitors and metadata servers"
     )]
     Silent(Period),
+    #[error(
+        "this machine's ceph cannot decode the key. Ceph 19.2.6, 20.2.4 and later make keys of the cipher aes256k, which older \
+         programs do not know: compare 'ceph --version' here and on a monitor, and install ceph-common of the cluster's release. \
+         If the versions agree, the keyring is damaged"
+    )]
+    UndecodableKey,
     #[error("ceph says: {0}")]
     Refused(String),
     #[error("cannot read the output of ceph: {0}")]
@@ -143,7 +152,7 @@ impl From<User> for Owner {
 
 impl Owner {
     fn with_ids(uid: u32, gid: u32) -> io::Result<Owner> {
-        Ok(User::from_uid(Uid::from_raw(uid))?.map_or_else(|| Owner { name: uid.to_string(), uid, gid }, Owner::from))
+        Ok(unix::found(User::from_uid(Uid::from_raw(uid)))?.map_or_else(|| Owner { name: uid.to_string(), uid, gid }, Owner::from))
     }
 
     /// Root can own the data before the service's first start. A node that does run as root can
@@ -152,7 +161,9 @@ impl Owner {
         match node.data.as_ref().map(std::fs::metadata) {
             Some(Ok(data)) if data.uid() != 0 => Owner::with_ids(data.uid(), data.gid()),
             Some(Err(error)) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            Some(_) | None => User::from_name(SERVICE_USER)?.map_or_else(|| Owner::with_ids(0, 0), |user| Ok(user.into())),
+            Some(_) | None => {
+                unix::found(User::from_name(SERVICE_USER))?.map_or_else(|| Owner::with_ids(0, 0), |user| Ok(user.into()))
+            }
         }
     }
 }
@@ -182,7 +193,7 @@ impl FenceSetup {
             tried = self.try_key(&words, &owner).await;
         }
         let file_systems = match tried {
-            Err(silent @ CephError::Silent(_)) => return Err(SetupError::Ceph(silent)),
+            Err(error @ (CephError::Silent(_) | CephError::UndecodableKey)) => return Err(SetupError::Ceph(error)),
             tried => tried.map_err(|error| SetupError::Unusable { owner: owner.name.clone(), error })?,
         };
         let mut next_steps = Vec::new();
@@ -198,7 +209,7 @@ impl FenceSetup {
 
     fn owner_for(&self, node: &LocalNode) -> Result<Owner, SetupError> {
         let Some(name) = &self.owner else { return Owner::of_node(node).map_err(SetupError::UnknownOwner) };
-        let user = User::from_name(name).map_err(|errno| SetupError::UnknownOwner(errno.into()))?;
+        let user = unix::found(User::from_name(name)).map_err(|errno| SetupError::UnknownOwner(errno.into()))?;
         user.map(Owner::from).ok_or_else(|| SetupError::NoOwner(name.clone()))
     }
 
@@ -248,6 +259,8 @@ impl FenceSetup {
     async fn output_of(&self, ceph: &mut Command) -> Result<Vec<u8>, CephError> {
         match tokio::time::timeout(self.timeout.0, ceph.stdin(Stdio::null()).kill_on_drop(true).output()).await {
             Ok(Ok(ended)) if ended.status.success() => Ok(ended.stdout),
+            // Ceph's own words would show the secret.
+            Ok(Ok(ended)) if String::from_utf8_lossy(&ended.stderr).contains(UNDECODABLE_KEY) => Err(CephError::UndecodableKey),
             Ok(Ok(ended)) => {
                 // The lines before the last are the log of Ceph's library.
                 let said = String::from_utf8_lossy(&ended.stderr).trim().lines().last().map(printable);

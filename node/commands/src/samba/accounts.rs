@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use lease::case;
 use nix::unistd::{Gid, Group, User};
-use smb::unix::{UnixId, ids_on_host};
+use smb::unix::{self, UnixId, ids_on_host};
 use tenure_catalog::{from_hex, quoted};
 use toml::{Table, Value};
 
@@ -58,7 +58,7 @@ impl Accounts {
 
     /// True if the host's group of this name has a member who is no user of `pdbedit`.
     pub(super) fn has_other_members(&self, group: &str) -> Result<bool, String> {
-        let members = Group::from_name(group).map_err(failed)?.map(|group| group.mem).unwrap_or_default();
+        let members = unix::found(Group::from_name(group)).map_err(failed)?.map(|group| group.mem).unwrap_or_default();
         Ok(members.iter().any(|member| !self.users.contains_key(&case::fold(member))))
     }
 
@@ -117,7 +117,8 @@ impl Accounts {
             let (windows, unix) = line.rsplit_once(") -> ")?;
             windows.rsplit_once(" (").map(|(name, sid)| (name, sid, unix))
         }) {
-            let gid = Group::from_name(unix).map_err(failed)?.map(|group| group.gid.as_raw()).or_else(|| unix.parse().ok());
+            let gid =
+                unix::found(Group::from_name(unix)).map_err(failed)?.map(|group| group.gid.as_raw()).or_else(|| unix.parse().ok());
             self.mapped.extend(gid.map(|gid| (gid, (sid.to_owned(), name.to_owned()))));
             // It fails for a group that is no alias, and so has only its Unix members.
             aliases.extend(run("net", file, &["groupmap", "listmem", sid]).map(|members| (sid, gid, members)));
@@ -141,7 +142,7 @@ impl Accounts {
     /// The user of this name. One that only the host knows is added without a password.
     pub(super) fn add_from_host(&mut self, name: &str) -> Result<Option<&mut SambaUser>, String> {
         if !self.users.contains_key(&case::fold(name))
-            && let Some((user, ids)) = User::from_name(name).map_err(failed)?.zip(ids_on_host(name).map_err(failed)?)
+            && let Some((user, ids)) = unix::found(User::from_name(name)).map_err(failed)?.zip(ids_on_host(name).map_err(failed)?)
         {
             let gids = ids.into_iter().filter_map(|id| if let UnixId::Group(gid) = id { Some(gid) } else { None }).collect();
             let (uid, sid) = (user.uid.as_raw(), UnixId::User(user.uid.as_raw()).sid().to_string());
@@ -164,7 +165,7 @@ impl Accounts {
     /// The gid of a group that the host or `net groupmap` knows by this name.
     pub(super) fn gid(&self, name: &str) -> Result<Option<u32>, String> {
         let mapped = self.mapped.iter().find(|(_, (_, windows))| case::same(windows, name)).map(|(gid, _)| *gid);
-        Ok(mapped.or(Group::from_name(name).map_err(failed)?.map(|group| group.gid.as_raw())))
+        Ok(mapped.or(unix::found(Group::from_name(name)).map_err(failed)?.map(|group| group.gid.as_raw())))
     }
 
     /// The name of a group in the catalog, where no group may have the name of a user.
@@ -172,10 +173,11 @@ impl Accounts {
         if let Some(name) = self.groups.get(&gid) {
             return Ok(name.clone());
         }
-        let name = Group::from_gid(Gid::from_raw(gid))
+        let name = unix::found(Group::from_gid(Gid::from_raw(gid)))
             .map_err(failed)?
             .map_or_else(|| format!("gid-{gid}"), |group| name_in_catalog(&group.name));
-        let is_taken = self.users.contains_key(&case::fold(&name)) || User::from_name(&name).map_err(failed)?.is_some();
+        let is_taken =
+            self.users.contains_key(&case::fold(&name)) || unix::found(User::from_name(&name)).map_err(failed)?.is_some();
         Ok(self.groups.entry(gid).or_insert(if is_taken { format!("{name}-group") } else { name }).clone())
     }
 

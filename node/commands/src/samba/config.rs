@@ -76,11 +76,12 @@ pub(super) fn sections(text: &str, separator: char) -> Vec<(String, Vec<(String,
 
 impl Config {
     pub(super) fn read(file: &Path) -> Result<Config, String> {
+        let lines = text::lines(file)?;
         let (short, messages) = run_with_messages("testparm", file, &["-s"])?;
         let mut config = Config::parse(&short, &run("testparm", file, &["-s", "-v"])?);
         let unknown: Vec<&str> =
             messages.lines().filter_map(|line| line.strip_prefix("Ignoring unknown parameter \"")?.strip_suffix('"')).collect();
-        config.add_unprinted(text::lines(file)?, &unknown);
+        config.add_unprinted(lines, &unknown);
         Ok(config)
     }
 

@@ -7,6 +7,7 @@ use std::process::Command;
 use chrono::{NaiveDateTime, Utc};
 use lease::case;
 use nix::unistd::Group;
+use smb::unix;
 
 use super::accounts::SambaUser;
 use super::config::{Parameters, items, run};
@@ -45,10 +46,9 @@ pub(super) struct Logons<'a> {
 impl<'a> Logons<'a> {
     pub(super) fn read(server: Parameters<'a>, notes: &mut Vec<String>) -> Result<Logons<'a>, String> {
         let path = Path::new(server.text("username map"));
-        let bytes = if path.is_file() { std::fs::read(path) } else { Ok(Vec::new()) };
-        let bytes = bytes.map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+        let written = if path.is_file() { super::text::read(path).map_err(|error| error.to_string())? } else { String::new() };
         let mut map = Vec::new();
-        for line in String::from_utf8_lossy(&bytes).lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])) {
+        for line in written.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])) {
             if let Some((user, names)) = line.split_once('=') {
                 notes.push(format!("the line '{line}' of the username map: each user logs on under the own name"));
                 map.push((user.trim().to_owned(), items(names)));
@@ -60,7 +60,7 @@ impl<'a> Logons<'a> {
     /// True if the map turns the user into another one. A line with `!` that matches ends the search.
     fn is_mapped(&self, user: &SambaUser) -> bool {
         let has_user = |group: &str| {
-            let group = Group::from_name(group);
+            let group = unix::found(Group::from_name(group));
             group.map_or(true, |group| group.is_some_and(|group| user.gids.contains(&group.gid.as_raw())))
         };
         let matches =

@@ -14,6 +14,41 @@ pub(super) struct Line {
     pub(super) value: String,
 }
 
+/// The reason why one of Samba's files cannot be imported.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TextError {
+    #[error("cannot read {0}: {1}")]
+    Unreadable(PathBuf, std::io::Error),
+    #[error(
+        "line {line} of {file} ends in a bare carriage return (CR), which Samba does not take for the end of a line. \
+         Convert the file with `sed -i 's/\\r$//; s/\\r/\\n/g' '{file}'`"
+    )]
+    BareReturn { file: PathBuf, line: usize },
+    #[error("{0} is UTF-16, which Samba does not read: save it as UTF-8")]
+    Utf16(PathBuf),
+    #[error("{0} begins with a byte order mark, which hides its first line from Samba: save it as UTF-8 without the mark")]
+    ByteOrderMark(PathBuf),
+}
+
+/// The text of one of Samba's files. Samba's programs read the same file for the import, so a form
+/// that they would misread is refused.
+pub(super) fn read(file: &Path) -> Result<String, TextError> {
+    let bytes = std::fs::read(file).map_err(|error| TextError::Unreadable(file.to_owned(), error))?;
+    if matches!(bytes[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..]) {
+        return Err(TextError::Utf16(file.to_owned()));
+    }
+    let text = String::from_utf8_lossy(&bytes).into_owned();
+    // Without the first share's heading, its parameters would hold for all shares.
+    let hidden = text.strip_prefix('\u{feff}').and_then(|text| text.lines().next()).unwrap_or_default().trim();
+    if !hidden.is_empty() && !hidden.starts_with(['#', ';']) && !is_same_name(hidden, "[global]") {
+        return Err(TextError::ByteOrderMark(file.to_owned()));
+    }
+    match text.lines().position(|line| line.trim().contains('\r')) {
+        Some(index) => Err(TextError::BareReturn { file: file.to_owned(), line: index + 1 }),
+        None => Ok(text),
+    }
+}
+
 #[derive(Default)]
 struct Reader {
     section: String,
@@ -43,8 +78,7 @@ impl Reader {
         if !file.is_file() || !self.seen.insert(file.to_owned()) {
             return Ok(());
         }
-        let bytes = std::fs::read(file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
-        let text = String::from_utf8_lossy(&bytes);
+        let text = read(file).map_err(|error| error.to_string())?;
         let mut rest = text.trim_start_matches('\u{feff}').lines().map(str::trim);
         while let Some(first) = rest.next() {
             if first.starts_with(['#', ';']) {
