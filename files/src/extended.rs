@@ -3,9 +3,10 @@
 mod kept;
 
 use storage::samba::ClientAttribute;
-use storage::{Extra, Handle};
+use storage::{EA_BYTES_MAX, Extra, Handle};
 
 use crate::terms::FullEa;
+use crate::terms::ea_format::encode_attributes;
 
 /// The attributes that SMB clients see. An empty value means a deletion to them.
 pub(crate) fn of(handle: &Handle) -> storage::Result<Vec<FullEa>> {
@@ -34,7 +35,12 @@ fn change(
     handle.change_extra(Extra::ExtendedAttributes, |bytes| {
         let before = handle.host_attributes()?;
         let mut all = joined(&bytes, &before);
+        // The host can put a file over the limit, and clients then have to be able to remove some.
+        let bytes_max = encode_attributes(&all, usize::MAX).0.len().max(EA_BYTES_MAX);
         edit(&mut all)?;
+        if !encode_attributes(&all, bytes_max).1 {
+            return Err(storage::Error::AttributesTooLarge);
+        }
         let of_host = all.extract_if(.., |attribute| before.iter().any(|(name, _)| *name == attribute.name));
         let after: Vec<ClientAttribute> = of_host.map(|attribute| (attribute.name, attribute.value)).collect();
         let bytes = encode(&all).ok_or(storage::Error::AttributesTooLarge)?;
@@ -100,7 +106,6 @@ mod tests {
 
     use super::*;
     use crate::terms::EXTRA_BYTES_MAX;
-    use crate::terms::ea_format::encode_attributes;
 
     fn attribute(name: &str, value: &str) -> FullEa {
         FullEa { flags: 0, name: name.into(), value: value.into() }

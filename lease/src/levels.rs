@@ -144,3 +144,10 @@ pub const UNFINISHED_FILES_SINCE: u32 = 27;
 /// From this rule level on every node delays the deletions of a shorter retention.
 #[doc(hidden)]
 pub const RETENTION_GRACE_SINCE: u32 = 27;
+/// From this rule level on every node reads extended attributes that are stored beside the streams
+/// of their file.
+#[doc(hidden)]
+pub const LARGE_ATTRIBUTES_SINCE: u32 = 27;
+/// From this rule level on every node knows a share's key `nfs_snapshots`.
+#[doc(hidden)]
+pub const NFS_SNAPSHOTS_KEY_SINCE: u32 = 27;

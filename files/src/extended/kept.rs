@@ -3,7 +3,7 @@
 //! They are FileFullEaInformation with names in capitals: nodes of older versions serve the same files, know no other names, and find an attribute by
 //! just these bytes. Which letters a client has written small stands behind each attribute, where such a node does not look.
 
-use storage::EXTRA_BYTES_MAX;
+use storage::EA_BYTES_MAX;
 
 use crate::terms::ea_format::{FullEa, decode_followed, encode_attributes, encode_followed};
 
@@ -15,12 +15,12 @@ pub(super) fn encode(attributes: &[FullEa]) -> Option<Vec<u8>> {
     let capitals = |attribute: &FullEa| FullEa { name: attribute.name.to_ascii_uppercase(), ..attribute.clone() };
     let kept: Vec<FullEa> = attributes.iter().map(capitals).collect();
     let marked = kept.iter().zip(attributes.iter().map(|attribute| small_letters(&attribute.name)));
-    let (bytes, whole) = encode_followed(marked, EXTRA_BYTES_MAX);
+    let (bytes, whole) = encode_followed(marked, EA_BYTES_MAX);
     if whole {
         return Some(bytes);
     }
     // The values matter more than the case of their names.
-    let (bytes, whole) = encode_attributes(&kept, EXTRA_BYTES_MAX);
+    let (bytes, whole) = encode_attributes(&kept, EA_BYTES_MAX);
     whole.then_some(bytes)
 }
 
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn what_had_room_before_has_room_now() {
-        let full = attribute("colour", &"x".repeat(EXTRA_BYTES_MAX - 15));
+        let full = attribute("colour", &"x".repeat(EA_BYTES_MAX - 15));
         let kept = encode(std::slice::from_ref(&full)).expect("it fits without its case");
         assert_eq!(decode(&kept), [FullEa { name: b"COLOUR".to_vec(), ..full.clone() }]);
         let longer = FullEa { value: [full.value, vec![0]].concat(), ..full };

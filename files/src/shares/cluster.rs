@@ -87,6 +87,10 @@ impl Cluster for NodeCluster {
         self.near.rule_level() >= lease::UNFINISHED_FILES_SINCE
     }
 
+    fn reads_large_attributes(&self) -> bool {
+        self.near.rule_level() >= lease::LARGE_ATTRIBUTES_SINCE
+    }
+
     fn checks_traversal(&self) -> bool {
         self.near.rule_level() >= lease::MODES_SINCE
     }

@@ -40,6 +40,12 @@ pub trait Cluster: Debug + Send + Sync {
         false
     }
 
+    /// True if every node reads extended attributes that are stored beside a file's streams.
+    #[doc(hidden)]
+    fn reads_large_attributes(&self) -> bool {
+        false
+    }
+
     /// True if every node takes the cluster's locks, so that no `flock` is needed beside them.
     fn locks_suffice(&self) -> bool {
         false

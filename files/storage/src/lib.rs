@@ -57,6 +57,8 @@ pub use metadata::acl::{Acl, AclTag};
 pub use metadata::attributes::Attributes;
 pub use metadata::extra::{EXTRA_BYTES_MAX, Extra};
 pub use metadata::identity::{id_for_clients, index_number};
+#[doc(hidden)]
+pub use metadata::large_attributes::EA_BYTES_MAX;
 pub use metadata::stat::{Found, Kind, Lookup, Stat};
 pub use metadata::unix::{HostView, UnixChange, UnixRights};
 pub use mount::abilities::Abilities;

@@ -14,6 +14,7 @@ mod handle_search;
 pub(crate) mod identity;
 pub(crate) mod ids;
 pub(crate) mod kept_times;
+pub(crate) mod large_attributes;
 pub(crate) mod migrate;
 pub(crate) mod record;
 pub(crate) mod security_descriptors;

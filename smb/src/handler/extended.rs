@@ -1,7 +1,8 @@
 //! Decodes the extended attributes that a client sets (MS-FSCC 2.4.16).
 
-use files::EXTRA_BYTES_MAX;
+use files::{EA_BYTES_MAX, Error, FileError};
 
+use crate::ntstatus::status;
 use crate::wire::NtStatus;
 use crate::wire::info::ea::{FullEa, NEED_EA, decode_attributes, encode_attributes};
 
@@ -22,7 +23,13 @@ pub(super) fn parse(data: &[u8]) -> Result<Vec<FullEa>, NtStatus> {
             return Err(NtStatus::INVALID_EA_NAME);
         }
     }
-    if encode_attributes(&attributes, EXTRA_BYTES_MAX).1 { Ok(attributes) } else { Err(NtStatus::EA_TOO_LARGE) }
+    if encode_attributes(&attributes, EA_BYTES_MAX).1 { Ok(attributes) } else { Err(NtStatus::EA_TOO_LARGE) }
+}
+
+/// The status for attributes that were not set. A file without room for more gives DISK_FULL, which
+/// Linux reports as ENOSPC. Linux would make EIO of EA_TOO_LARGE.
+pub(super) fn refusal(error: Error) -> NtStatus {
+    if error == Error::File(FileError::AttributesTooLarge) { NtStatus::DISK_FULL } else { status(error) }
 }
 
 #[cfg(test)]
@@ -43,7 +50,7 @@ mod tests {
         for name in ["", "a*", "a,b", "a\u{1}", "grün"] {
             assert_eq!(parsed(name, "x"), Err(NtStatus::INVALID_EA_NAME), "{name}");
         }
-        assert_eq!(parsed("a", &"x".repeat(EXTRA_BYTES_MAX)), Err(NtStatus::EA_TOO_LARGE));
+        assert_eq!(parsed("a", &"x".repeat(EA_BYTES_MAX)), Err(NtStatus::EA_TOO_LARGE));
         assert_eq!(parse(&[1, 0, 0]), Err(NtStatus::EA_LIST_INCONSISTENT));
     }
 }

@@ -82,7 +82,7 @@ async fn file(caller: &mut Caller<'_>, session: &Session, open: &Open, class: u8
         FileClass::Allocation => open.set_allocation(caller, read(Allocation::decode(data))?.allocation_size).await.map_err(status),
         FileClass::Position => set_position(caller, open, read(Position::decode(data))?.current_byte_offset).await,
         FileClass::Mode => set_mode(open, read(Mode::decode(data))?.mode),
-        FileClass::FullEa => open.set_extended(caller, extended::parse(data)?).await.map_err(status),
+        FileClass::FullEa => open.set_extended(caller, extended::parse(data)?).await.map_err(extended::refusal),
         FileClass::ValidDataLength | FileClass::ShortName | FileClass::Pipe | FileClass::Quota => Err(NtStatus::NOT_SUPPORTED),
         // What is only ever asked for, and what directories are listed as.
         FileClass::Directory

@@ -11,8 +11,8 @@ use super::flush;
 use super::host_file::HostFile;
 use crate::error::{Error, Result};
 use crate::handle::{Handle, OpenStream};
-use crate::metadata::identity;
 use crate::metadata::stat::{Found, Kind, Stat};
+use crate::metadata::{identity, large_attributes};
 use crate::mount::{self, Cache, Mount};
 use crate::names::directory::{self, OpenEntry};
 use crate::names::folder_lock::Guarded;
@@ -51,7 +51,7 @@ impl Handle {
     pub fn named_streams(&self) -> Result<Vec<StreamInfo>> {
         let mut all = Vec::new();
         if let Some(directory) = self.volume.stream_directory(self.id)? {
-            for name in directory::names(&directory, Name::stream)? {
+            for name in directory::stream_names(&directory)? {
                 let name = name?;
                 let Some((_, facts)) = if_usable(self.volume.look_at_stream(&directory, &name))? else { continue };
                 all.push(StreamInfo::new(Some(name), &Stat::new(Kind::File, &facts, None)));
@@ -157,7 +157,7 @@ impl OpenStream {
         if is_it(&last)? {
             return Ok(last);
         }
-        for name in directory::names(directory, Name::stream)? {
+        for name in directory::stream_names(directory)? {
             let name = name?;
             if is_it(&name)? {
                 return Ok(name);
@@ -208,7 +208,7 @@ impl Volume {
 
     /// Prepares for one more stream. The caller holds the lock of the file's streams, and has found the name free.
     pub(crate) fn check_room_for_stream(&self, directory: &OwnedFd, name: &Name) -> Result<()> {
-        if directory::names(directory, Name::stream)?.try_fold(0, |count, name| name.map(|_| count + 1))? >= STREAMS_PER_FILE_MAX {
+        if directory::stream_names(directory)?.try_fold(0, |count, name| name.map(|_| count + 1))? >= STREAMS_PER_FILE_MAX {
             return Err(Error::DiskFull);
         }
         self.mount().forget_name(directory, name)
@@ -229,7 +229,7 @@ impl Volume {
         let (Some(from), None) = (self.stream_directory(original)?, self.stream_directory(copy)?) else { return Ok(()) };
         let temporary = hidden_folder::unused_name();
         let to = hidden_folder::directory(self.streams(), &temporary)?;
-        let copied = directory::names(&from, Name::stream)?.try_for_each(|name| {
+        let copied = directory::stream_names(&from)?.try_for_each(|name| {
             let name = name?;
             let (stream, _) = self.look_at_stream(&from, &name)?;
             mount::drop_pages(&stream)?;
@@ -237,6 +237,7 @@ impl Volume {
             sys::copy(&mut File::from(stream), &mut new)?;
             Ok(sys::sync_all(&new)?)
         });
+        let copied = copied.and_then(|()| large_attributes::copy(&from, &to));
         // All streams appear at once. Of several nodes that copy them, the first one's stay.
         let place = |()| Ok(renameat(self.streams(), &temporary, self.streams(), copy.to_string())?);
         let Err(error) = copied.and_then(|()| flush::sync_folder(&to)).and_then(place) else { return Ok(()) };
@@ -250,6 +251,7 @@ impl Volume {
             return Ok(());
         }
         self.remove_draft(id)?;
+        self.remove_large_attributes(id, None)?;
         match unlinkat(self.streams(), id.to_string(), AtFlags::REMOVEDIR) {
             Ok(()) | Err(Errno::NOENT) => Ok(()),
             Err(errno) => Err(errno.into()),
@@ -276,7 +278,7 @@ impl Volume {
     fn empty_stream_directory(&self, id: FileId) -> Result<bool> {
         let Some(directory) = self.stream_directory(id)? else { return Ok(false) };
         let lock = self.exclusive(&directory, id, Guarded::Streams)?;
-        let all: Vec<Name> = directory::names(&directory, Name::stream)?.collect::<Result<_>>()?;
+        let all: Vec<Name> = directory::stream_names(&directory)?.collect::<Result<_>>()?;
         for name in all {
             lock.confirm()?;
             match self.remove_stream(&directory, &name, || unlinkat(&directory, name.on_host(), AtFlags::empty())) {

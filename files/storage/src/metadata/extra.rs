@@ -6,6 +6,8 @@ use lease::FileId;
 use rustix::io::Errno;
 
 use super::bundle::Bundled;
+use super::identity;
+use super::large_attributes::{self, marked_name};
 use super::record::Records;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
@@ -19,6 +21,9 @@ pub const EXTRA_BYTES_MAX: usize = 3072;
 /// This value of `user.tenure.maker` says that the maker in a file's bundle no longer counts. A change
 /// of the bundle would need a lock.
 const NO_MAKER: &[u8] = &[0];
+
+/// How often a reader follows a marker while other clients change the attributes.
+const MARKER_READS_MAX: usize = 8;
 
 /// What is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,14 +98,50 @@ impl Handle {
     pub fn change_extra(&self, extra: Extra, change: impl FnOnce(Vec<u8>) -> Result<Vec<u8>>) -> Result<()> {
         self.alone(|| {
             let bytes = change(self.volume.extra(&self.file, self.id, extra)?)?;
-            self.keep(extra, &bytes)?;
-            if extra == Extra::ExtendedAttributes {
-                // Listings tell how long they are, and read nothing but the record.
-                let ea_bytes = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
-                self.change_record_alone(|record| record.ea_bytes = ea_bytes)?;
+            if extra != Extra::ExtendedAttributes {
+                return self.keep(extra, &bytes);
             }
-            Ok(())
+            self.keep_extended(&bytes)?;
+            // Listings tell how long they are, and read nothing but the record.
+            let ea_bytes = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
+            self.change_record_alone(|record| record.ea_bytes = ea_bytes)
         })
+    }
+
+    /// Gives a restored file these attributes, if its marker has their name.
+    pub(crate) fn restore_large_attributes(&self, name: &str, bytes: &[u8]) -> Result<()> {
+        if self.marked_name()?.as_deref() != Some(name) {
+            return Ok(());
+        }
+        self.volume.store_large_attributes(self.id, name, bytes)
+    }
+
+    fn marked_name(&self) -> Result<Option<String>> {
+        let value = self.volume.records().extra(&self.file, self.id, Extra::ExtendedAttributes)?;
+        Ok(marked_name(&value).map(str::to_owned))
+    }
+
+    /// Stores extended attributes with the file if they fit, and else beside its streams.
+    fn keep_extended(&self, bytes: &[u8]) -> Result<()> {
+        let old = self.marked_name()?;
+        let new = match self.keep(Extra::ExtendedAttributes, bytes) {
+            Ok(()) => None,
+            Err(Error::AttributesTooLarge) => {
+                // Changes that keep failing must not pile their files up.
+                self.volume.remove_large_attributes(self.id, old.as_deref())?;
+                let name = large_attributes::new_name();
+                self.volume.store_large_attributes(self.id, &name, bytes)?;
+                self.keep(Extra::ExtendedAttributes, name.as_bytes())?;
+                Some(name)
+            }
+            Err(error) => return Err(error),
+        };
+        if old.is_some() {
+            // A power cut must not bring the old marker back once its attributes are gone.
+            self.flush_with_attributes()?;
+            self.volume.remove_large_attributes(self.id, new.as_deref())?;
+        }
+        Ok(())
     }
 
     /// Stores the bytes with the file. A security descriptor moves to the hidden directory if the room is needed.
@@ -142,7 +183,7 @@ impl Volume {
     pub(crate) fn extra(&self, file: impl AsFd, id: FileId, extra: Extra) -> Result<Vec<u8>> {
         let separate = || self.records().extra(&file, id, extra);
         match extra {
-            Extra::ExtendedAttributes => separate(),
+            Extra::ExtendedAttributes => self.extended_attributes(&file, id),
             Extra::SecurityDescriptor => {
                 self.bundled_descriptor(&file, id)?.map_or_else(|| self.resolve_descriptor(separate()?), Ok)
             }
@@ -152,6 +193,26 @@ impl Volume {
                 maker => Ok(maker.to_vec()),
             },
         }
+    }
+
+    fn extended_attributes(&self, file: impl AsFd, id: FileId) -> Result<Vec<u8>> {
+        let with_file = || self.records().extra(&file, id, Extra::ExtendedAttributes);
+        let mut value = with_file()?;
+        for _ in 0..MARKER_READS_MAX {
+            let Some(name) = marked_name(&value) else { return Ok(value) };
+            if let Some(large) = self.large_attributes(id, name)? {
+                return Ok(large);
+            }
+            // Another client may have just changed the attributes.
+            identity::synced_facts(&file)?;
+            let newer = with_file()?;
+            if newer == value {
+                // The file was restored without its streams.
+                return Ok(Vec::new());
+            }
+            value = newer;
+        }
+        Err(Error::Busy)
     }
 
     pub(super) fn bundled_descriptor(&self, file: impl AsFd, id: FileId) -> Result<Option<Vec<u8>>> {

@@ -16,6 +16,7 @@ use crate::cache::cached_names::{CachedName, Inode, OpenFolder};
 use crate::cache::name_cache::{Changing, ENTRIES_MIN, Presence};
 use crate::error::{Error, Result};
 use crate::metadata::identity;
+use crate::metadata::large_attributes::holds_attributes;
 use crate::metadata::stat::Kind;
 use crate::mount::{Cache, Mount};
 use crate::mutation::Mutation;
@@ -320,7 +321,8 @@ pub(crate) fn open_directory(parent: impl AsFd, name: impl rustix::path::Arg) ->
 /// The entry of just that name, else the first in order of those that differ in case only. What is neither a file nor a directory is
 /// found too: its name is taken.
 pub(crate) fn find_stream(mount: &Mount, directory: &OwnedFd, name: &Name) -> Result<Option<(Name, Statx)>> {
-    find_with(name, |name| mount.entry(directory, None, name), |name| scan(directory, name, Name::stream, |_, _| ()))
+    let found = find_with(name, |name| mount.entry(directory, None, name), |name| scan(directory, name, Name::stream, |_, _| ()))?;
+    Ok(found.filter(|(name, _)| !holds_attributes(name)))
 }
 
 /// The same, where `in_other_case` finds the names that differ in case.
@@ -378,4 +380,9 @@ pub(crate) fn names(directory: impl AsFd, parse: fn(&str) -> Result<Name>) -> Re
         Ok(entry) => Name::of_host(entry.file_name(), parse).map(Ok),
         Err(errno) => Some(Err(errno.into())),
     }))
+}
+
+/// The names of the streams in the folder of one file's streams.
+pub(crate) fn stream_names(directory: impl AsFd) -> Result<impl Iterator<Item = Result<Name>>> {
+    Ok(names(directory, Name::stream)?.filter(|name| !name.as_ref().is_ok_and(holds_attributes)))
 }

@@ -8,8 +8,8 @@ use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::xattr;
 
-/// The most bytes that clients see of a file's attributes on the host. Together with those that the
-/// nodes keep, they fit into the 64 KiB that Windows allows.
+/// The most bytes that clients see of a file's attributes on the host. That leaves clients some of
+/// the 64 KiB that Windows allows.
 const BYTES_MAX: usize = 60 << 10;
 
 /// The most bytes that an attribute takes in FILE_FULL_EA_INFORMATION.

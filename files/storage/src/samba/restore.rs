@@ -1,13 +1,14 @@
 //! Copies named streams from a backup of a share to files that were restored without `.tenure`.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
 use super::Visited;
 use crate::error::{Error, Result};
-use crate::metadata::ids;
 use crate::metadata::stat::Kind;
+use crate::metadata::{ids, large_attributes};
 use crate::names::name::Name;
 use crate::names::path::SmbPath;
 use crate::names::{directory, hidden_folder};
@@ -47,6 +48,14 @@ pub struct Backup {
     inside: PathBuf,
 }
 
+/// The content of the folder of one file's streams.
+#[derive(Default)]
+struct Saved {
+    streams: Vec<(Name, File)>,
+    /// Extended attributes that were too large to stay with the file.
+    attributes: BTreeMap<String, Vec<u8>>,
+}
+
 impl Backup {
     /// Takes a path without symbolic links. None if no folder above it has a share's streams.
     pub fn around(path: &Path) -> Result<Option<Backup>> {
@@ -61,7 +70,7 @@ impl Backup {
 
     /// Opens the streams of an entry below the file or folder. It follows no symbolic link, because
     /// a user's link could lead to the file of another.
-    fn streams_of(&self, names: &[Name]) -> Result<Vec<(Name, File)>> {
+    fn streams_of(&self, names: &[Name]) -> Result<Saved> {
         let _root = FileUser::of_process();
         let path: PathBuf = self.inside.iter().chain(names.iter().map(Name::on_host)).collect();
         let find = || -> Result<OwnedFd> {
@@ -72,18 +81,24 @@ impl Backup {
         };
         let streams = match find() {
             // The entry is newer than the backup, or has had no streams.
-            Err(Error::NotFound | Error::NotDirectory) => return Ok(Vec::new()),
+            Err(Error::NotFound | Error::NotDirectory) => return Ok(Saved::default()),
             found => found?,
         };
         let open = |name: Name| Ok((name.clone(), directory::open_entry(&streams, &name, FileType::RegularFile, false)?.fd.into()));
-        directory::names(&streams, Name::stream)?.map(|name| open(name?)).collect()
+        Ok(Saved {
+            streams: directory::stream_names(&streams)?.map(|name| open(name?)).collect::<Result<_>>()?,
+            attributes: large_attributes::read_all(&streams)?,
+        })
     }
 
     /// Gives `top` and all below it the streams that they have in this backup. Other streams stay.
     /// `note` gets the path of each entry, and the number of its restored streams.
     pub fn restore(&self, volume: &Volume, top: &SmbPath, note: &mut dyn FnMut(&Path, Result<usize>)) -> Result<()> {
         let restore = |visited: &Visited<'_>| {
-            let streams = self.streams_of(&visited.names[top.names().len()..])?;
+            let Saved { streams, attributes } = self.streams_of(&visited.names[top.names().len()..])?;
+            for (name, bytes) in &attributes {
+                visited.open()?.restore_large_attributes(name, bytes)?;
+            }
             streams.iter().try_for_each(|(name, data)| visited.write_stream(name, data, true)).map(|()| streams.len())
         };
         let mut visit = |visited: &Visited<'_>, below: Result<()>| note(&visited.path(), below.and(restore(visited)));

@@ -1,7 +1,7 @@
 //! What is kept for clients.
 
 use super::{Error, Share, create, error, open};
-use crate::{EXTRA_BYTES_MAX, Extra};
+use crate::{EA_BYTES_MAX, EXTRA_BYTES_MAX, Extra};
 
 #[test]
 fn bytes_are_kept_with_the_file_and_go_with_it() {
@@ -14,7 +14,7 @@ fn bytes_are_kept_with_the_file_and_go_with_it() {
         assert_eq!(other.extra(Extra::ExtendedAttributes).expect("read"), b"attributes");
         assert_eq!(other.extra(Extra::SecurityDescriptor).expect("read").len(), EXTRA_BYTES_MAX);
         assert_eq!(other.stat().expect("a stat").ea_bytes, 10);
-        assert_eq!(error(file.set_extra(Extra::ExtendedAttributes, &[0; EXTRA_BYTES_MAX + 1])), Some(Error::AttributesTooLarge));
+        assert_eq!(error(file.set_extra(Extra::ExtendedAttributes, &vec![0; EA_BYTES_MAX + 1])), Some(Error::AttributesTooLarge));
         assert_eq!(error(file.set_extra(Extra::SecurityDescriptor, &vec![1; 140_000])), Some(Error::DescriptorTooLarge));
         file.set_extra(Extra::SecurityDescriptor, &vec![1; 60_000]).expect("it finds room");
         assert_eq!(other.extra(Extra::SecurityDescriptor), Ok(vec![1; 60_000]));

@@ -16,7 +16,6 @@ use crate::handle::{Handle, OpenStream};
 use crate::metadata::{identity, xattr};
 use crate::names::directory::{self, open_directory};
 use crate::names::hidden_folder;
-use crate::names::name::Name;
 use crate::sys::{self, AtFlags, FileType, Gid, Mode, OFlags, Uid, fchown, openat, statat, unlinkat};
 use crate::volume::Volume;
 
@@ -105,7 +104,7 @@ impl Handle {
     /// Gives all streams of this file its owners, after those have changed.
     pub(crate) fn give_streams_to_owner(&self) -> Result<()> {
         let Some(streams) = self.volume.stream_directory(self.id)? else { return Ok(()) };
-        for name in directory::names(&streams, Name::stream)? {
+        for name in directory::stream_names(&streams)? {
             match directory::open_entry(&streams, &name?, FileType::RegularFile, false) {
                 Err(Error::NotFound) => {}
                 stream => self.give_to_owner(&stream?.fd)?,
