@@ -139,7 +139,7 @@ impl Inode {
     /// Its id, which never changes.
     pub fn id(&self) -> FileId {
         if let Some(place) = &self.version {
-            return place.id.file();
+            return place.hard_link_id.unwrap_or_else(|| place.id.file());
         }
         match &self.entry {
             Entry::File(handle) => handle.id(),

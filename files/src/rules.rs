@@ -67,6 +67,9 @@ pub struct ShareSpec {
     pub nfs_security: NfsSecurity,
     /// NFS clients get delegations.
     pub nfs_delegations: bool,
+    /// NFS clients find previous versions in `.snapshot`.
+    #[doc(hidden)]
+    pub nfs_snapshots: bool,
     /// The folder with the snapshots of its volume. None means those of CephFS.
     pub snapshots: Option<SnapshotFolder>,
     /// Why the last snapshot of its schedule has failed, or has left older ones behind.
@@ -163,6 +166,7 @@ impl From<ShareConfig> for ShareSpec {
             nfs_root_squash: true,
             nfs_security: NfsSecurity::Sys,
             nfs_delegations: true,
+            nfs_snapshots: true,
             snapshots: None,
             schedule_problem: None,
             size: None,

@@ -62,7 +62,7 @@ RULES = [
 ]
 # The keys of a share that take no request away. A new key has to be in `RULES` or here.
 OTHER_KEYS = """
-    id path comment browseable nfs_root_squash nfs_delegations permissions admins force_user force_group create_mask directory_mask force_create_mode force_directory_mode
+    id path comment browseable nfs_root_squash nfs_delegations nfs_snapshots permissions admins force_user force_group create_mask directory_mask force_create_mode force_directory_mode
     inherit_acls inherit_permissions lists_only show_dot_files homes hide_unreadable delete_vetoed samba_formats snapshots snapshot_every snapshot_keep retention_grace size
     max_iops max_bandwidth time_machine mac_modes mac_streams audit follow_symlinks unix_files hide_if_denied early_answers continuously_available scale_out
     force_level2_oplock restrict_exclusive_opens force_shared_delete stages_share_epoch break_timeout persistent_lease_break_timeout

@@ -163,8 +163,8 @@ impl Share {
         let hold = move || Ok((share.volume.hold_special(&special)?, share.stat_of_special(&token, &special, is_posix)?, special));
         let ((handle, stat, special), _descriptors) = caller.run_opening(self, Cost::Short, hold).await?;
         let mut open = Open::new(caller.service.next_look(), self, Arc::new(handle), granted, wanted.options);
-        if let Some(version) = &self.view.version {
-            open.key.file = version.id_of(&special.path);
+        if self.view.version.is_some() {
+            open.key.file = self.shown_id(caller, &open.handle).await?;
             caller.client().inspect(|client| self.descriptors.assign(client));
         }
         let open = Arc::new(open.of_special(special, stat));

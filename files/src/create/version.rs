@@ -38,7 +38,7 @@ impl Share {
         let find = move || find(&live, (&token, is_mac), &wanted, (seconds, &resolve));
         let ((share, handle, stat, rights), _descriptors) = caller.run_opening(self, Cost::Long, find).await?;
         let mut open = Open::new(caller.service.next_look(), &Arc::new(share), Arc::new(handle), rights.granted, options);
-        open.key.file = open.share.view.version.as_ref().map_or(open.key.file, |version| version.id_of(&open.handle.path()));
+        open.key.file = open.share.shown_id(caller, &open.handle).await?;
         open.look = Some(tokio::sync::OnceCell::new());
         if open.counts_as_absent(is_mac, stat.size) {
             return Err(NotFound.into());

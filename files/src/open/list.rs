@@ -176,7 +176,10 @@ fn fill(
         let Some(mut entry) = viewer.view_of(folder, entry, listing.last_name())? else { continue };
         if let Some(version) = &viewer.share.view.version {
             let above = folder.path().parent().filter(|_| entry.name == "..").unwrap_or_else(|| folder.path());
-            entry.id = version.id_of(&listing.last_name().map_or(above, |name| folder.path().join(name)));
+            entry.id = match listing.last_name() {
+                Some(name) => version.id_of_entry(folder, name, entry.stat.links)?,
+                None => version.id_of(&above),
+            };
         }
         if !push(entry, listing.last_name())? {
             listing.unread();

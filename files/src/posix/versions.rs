@@ -1,6 +1,7 @@
 //! Previous versions for NFS clients. Each folder has an unlisted `.snapshot`, whose entries show
 //! the folder as it was in each snapshot. The table never hears of these files, since none changes.
 
+mod awaiting;
 mod id;
 mod search;
 
@@ -9,7 +10,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use identity::Token;
-use storage::{NamedSnapshot, Window};
+use lease::FileId;
+use storage::{NamedSnapshot, Object, Window};
 use tenure_boxed::boxed;
 
 pub use self::id::VersionId;
@@ -45,6 +47,8 @@ struct VersionPath {
 #[derive(Debug)]
 pub(super) struct VersionPlace {
     pub(super) id: VersionId,
+    /// The id that clients see of a file with several names. Each name has its own handle.
+    pub(super) hard_link_id: Option<FileId>,
     list: Arc<SnapshotList>,
     /// None for `.snapshot` itself, whose inode has the handle of the live folder.
     path: Option<VersionPath>,
@@ -76,7 +80,8 @@ impl VersionPath {
 impl SnapshotList {
     fn of(folder: &Inode, token: &Token, service: Arc<Service>) -> storage::Result<Arc<SnapshotList>> {
         let share = &folder.share;
-        if folder.file_type() != FileType::Folder || share.vetoes(LIST_NAME) || !share.volume.offers_versions()? {
+        let is_off = !share.config().nfs_snapshots || share.vetoes(LIST_NAME);
+        if folder.file_type() != FileType::Folder || is_off || !share.volume.offers_versions()? {
             return Err(FileError::NotFound);
         }
         let (folder, name) = (Inode { share: share.checking_whole_paths(), ..folder.clone() }, Name::file(LIST_NAME)?);
@@ -87,7 +92,8 @@ impl SnapshotList {
     }
 
     fn inode(self: &Arc<Self>) -> Inode {
-        let place = VersionPlace { id: VersionId::of_list(self.folder.id()), list: Arc::clone(self), path: None };
+        let place =
+            VersionPlace { id: VersionId::of_list(self.folder.id()), hard_link_id: None, list: Arc::clone(self), path: None };
         Inode { version: Some(Arc::new(place)), ..self.folder.clone() }
     }
 
@@ -120,9 +126,26 @@ impl SnapshotList {
     }
 
     /// Gives a file of a snapshot its place below this list.
-    fn placed(self: &Arc<Self>, file: Inode, path: VersionPath) -> storage::Result<Inode> {
-        let place = VersionPlace { id: self.remember(path.clone())?, list: Arc::clone(self), path: Some(path) };
+    fn placed(self: &Arc<Self>, share: &Arc<Share>, object: Object, path: VersionPath) -> storage::Result<Inode> {
+        let hard_link_id = share.volume.hard_link_id(&object, path.snapshot.key())?;
+        let file = Inode::of(share, object)?;
+        // A file may have had the folder's name at that time.
+        if path.below.is_root() && file.file_type() != FileType::Folder {
+            return Err(FileError::NotFound);
+        }
+        let place = VersionPlace { id: self.remember(path.clone())?, hard_link_id, list: Arc::clone(self), path: Some(path) };
         Ok(Inode { version: Some(Arc::new(place)), ..file })
+    }
+
+    /// True if no snapshot has the folder.
+    fn is_empty(self: &Arc<Self>) -> storage::Result<bool> {
+        // Most names sort by time, and a young snapshot is the most likely to have the folder.
+        for snapshot in self.snapshots()?.into_values().rev() {
+            if if_shown(self.open(VersionPath::top_of(Some(snapshot))?))?.is_some() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Opens a version, and checks no right.
@@ -130,12 +153,7 @@ impl SnapshotList {
         let (share, inside) =
             self.folder.share.in_snapshot(&path.snapshot, &self.live_path(&path), &self.service.shares.resolver())?;
         let object = share.volume.open_exact(&inside)?;
-        let file = Inode::of(&Arc::new(share), object)?;
-        // A file may have had the folder's name at that time.
-        if path.below.is_root() && file.file_type() != FileType::Folder {
-            return Err(FileError::NotFound);
-        }
-        self.placed(file, path)
+        self.placed(&Arc::new(share), object, path)
     }
 
     /// Opens a version whose attributes an SMB client of this user could see too: by an open, or
@@ -229,6 +247,8 @@ impl Inode {
 
     /// This folder's `.snapshot`, if `name` asks for that. A real entry wins, so the caller looks
     /// for one first.
+    ///
+    /// A folder that is in no snapshot has none, so a copied tree can bring its own `.snapshot`.
     #[doc(hidden)]
     #[boxed]
     pub async fn snapshot_list(&self, caller: &mut Caller<'_>, name: &Name) -> Result<Option<Inode>> {
@@ -238,9 +258,19 @@ impl Inode {
         let service = Arc::clone(&caller.service);
         let find = move |folder: &Inode, token: &Token| match SnapshotList::of(folder, token, service) {
             Err(FileError::NotFound) => Ok(None),
+            Ok(list) if list.is_empty()? => {
+                list.service.version_paths.awaiting.note(folder.key());
+                Ok(None)
+            }
             list => Ok(Some(list?.inode())),
         };
         Box::pin(self.run(caller, Cost::Long, find)).await
+    }
+
+    /// True if a client may have cached that this folder has no `.snapshot`.
+    #[doc(hidden)]
+    pub fn has_lacked_snapshot_list(&self, service: &Service) -> bool {
+        service.version_paths.awaiting.has(&self.key())
     }
 
     /// Like [`list`](Inode::list), for a `.snapshot` or a folder below one.
@@ -258,7 +288,7 @@ impl Inode {
             let snapshots = OnceCell::new();
             let look = |name: &Name| {
                 let entry = match &place.path {
-                    Some(path) => place.list.placed(Inode::of(&folder.share, folder.handle()?.entry(name)?)?, path.join(name))?,
+                    Some(path) => place.list.placed(&folder.share, folder.handle()?.entry(name)?, path.join(name))?,
                     None => place.list.open_for(token, place.list.top_named(name, &snapshots)?)?,
                 };
                 let id = if entry.is_unlisted_for(token)? { None } else { entry.version_id() };

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use identity::Token;
 use lease::FileId;
-use storage::{Case, Kind, Name, NamedSnapshot, Resolve, SmbPath, Volume};
+use storage::{Case, Handle, Kind, Name, NamedSnapshot, Resolve, SmbPath, Volume};
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-use super::{Share, View};
+use super::{Cost, Share, View};
 use crate::budget::Descriptors;
+use crate::caller::Caller;
 use crate::terms::AccessMask;
 
 /// The root of the snapshot, and twice the folder of its streams.
@@ -29,9 +30,22 @@ impl Version {
         path.below(&self.folder)
     }
 
-    /// The id that clients see. Nothing moves in a snapshot, so every node derives the same from the path.
+    /// The id that clients see of an entry with one name. Nothing moves in a snapshot, so every
+    /// node derives the same from the path.
     pub(crate) fn id_of(&self, path: &SmbPath) -> FileId {
         FileId::from_u128(xxh3_128_with_seed(self.live_path(path.base()).to_string().as_bytes(), self.seconds.cast_unsigned()))
+    }
+
+    /// The id of an entry in a listing. Hard links have one id. The call blocks.
+    pub(crate) fn id_of_entry(&self, folder: &Handle, name: &Name, links: u32) -> storage::Result<FileId> {
+        let by_path = self.id_of(&folder.path().join(name));
+        if links < 2 {
+            return Ok(by_path);
+        }
+        match folder.entry(name) {
+            Err(storage::Error::NotFound | storage::Error::AccessDenied) => Ok(by_path),
+            entry => Ok(folder.volume().hard_link_id(&entry?, self.seconds.cast_unsigned())?.unwrap_or(by_path)),
+        }
     }
 
     /// All that today's permissions let a user do with a path of the snapshot. It blocks.
@@ -68,6 +82,15 @@ impl Share {
     /// The share as it is today.
     pub(crate) fn live(&self) -> &Share {
         self.view.version.as_ref().map_or(self, |version| &version.live)
+    }
+
+    /// The id that SMB clients see of a file of this share.
+    pub(crate) async fn shown_id(&self, caller: &mut Caller<'_>, file: &Arc<Handle>) -> storage::Result<FileId> {
+        let Some(version) = &self.view.version else { return Ok(file.id()) };
+        let by_path = version.id_of(&file.path());
+        let snapshot = version.seconds.cast_unsigned();
+        let file = Arc::clone(file);
+        Ok(caller.run(self.live(), Cost::Long, move || file.hard_link_id(snapshot)).await?.unwrap_or(by_path))
     }
 
     /// The share in the snapshot of this second, and the path there for one of the live volume. It blocks.

@@ -2,6 +2,7 @@
 
 mod ceph;
 mod folder;
+mod hard_links;
 mod named;
 mod time;
 

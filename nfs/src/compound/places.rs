@@ -284,7 +284,8 @@ impl Compound {
             source.acl = inode.acl(caller).await.map_err(stale)?;
         }
         // A client has one cache of a folder for all its users, and each of them gets another listing here.
-        source.is_volatile = inode.file_type() == FileType::Folder && inode.is_listed_per_user();
+        source.is_volatile = inode.file_type() == FileType::Folder
+            && (inode.is_listed_per_user() || inode.has_lacked_snapshot_list(&self.life.service));
         Ok(source)
     }
 

@@ -4,7 +4,10 @@
 use std::fmt;
 use std::ops::Deref;
 
-use lease::{DISABLED_USERS_SINCE, MACS_SINCE, NFS_KERBEROS_SINCE, QUOTAS_SINCE, RETENTION_GRACE_SINCE, UNIX_FILES_SINCE};
+use lease::{
+    DISABLED_USERS_SINCE, MACS_SINCE, NFS_KERBEROS_SINCE, NFS_SNAPSHOTS_KEY_SINCE, QUOTAS_SINCE, RETENTION_GRACE_SINCE,
+    UNIX_FILES_SINCE,
+};
 
 use super::{GUARDS_SINCE, Type};
 
@@ -97,6 +100,7 @@ share_keys! {
     NFS_SECURITY: Key("nfs_security", Type::Choice(&["sys", "krb5", "krb5i", "krb5p"])) since NFS_KERBEROS_SINCE;
     NFS_ROOT_SQUASH: Flag("nfs_root_squash", true);
     NFS_DELEGATIONS: Flag("nfs_delegations", true);
+    NFS_SNAPSHOTS: Flag("nfs_snapshots", true) since NFS_SNAPSHOTS_KEY_SINCE;
     PERMISSIONS: Key("permissions", Type::Choice(&["unix", "windows"]));
     ADMINS: Key("admins", Type::Names);
     FORCE_USER: Key("force_user", Type::Text);

@@ -247,6 +247,7 @@ pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
     spec.nfs_security = share.parsed(key::NFS_SECURITY).unwrap_or_default();
     spec.nfs_root_squash = share.flag(key::NFS_ROOT_SQUASH);
     spec.nfs_delegations = share.flag(key::NFS_DELEGATIONS);
+    spec.nfs_snapshots = share.flag(key::NFS_SNAPSHOTS);
     (spec.encrypt, spec.audit, spec.browseable) = (share.flag(key::ENCRYPT), share.flag(key::AUDIT), share.flag(key::BROWSEABLE));
     share.text(key::COMMENT).unwrap_or_default().clone_into(&mut spec.comment);
     let flags = [key::FORCE_LEVEL2_OPLOCK, key::RESTRICT_EXCLUSIVE_OPENS, key::FORCE_SHARED_DELETE, key::STAGES_SHARE_EPOCH];

@@ -8,6 +8,7 @@ use lease::{FileId, VolumeId};
 use parking_lot::Mutex;
 use storage::NamedSnapshot;
 
+use super::awaiting::AwaitingFolders;
 use super::id::{VersionId, name_hash};
 use super::{SnapshotList, VersionPath};
 use crate::budget::cache_bytes;
@@ -27,7 +28,10 @@ const NAME_BYTES: usize = 64;
 
 /// The paths of the versions that clients of this node have used lately.
 #[derive(Debug, Default)]
-pub(crate) struct VersionPaths(Mutex<Generations>);
+pub(crate) struct VersionPaths {
+    known: Mutex<Generations>,
+    pub(super) awaiting: AwaitingFolders,
+}
 
 #[derive(Debug, Default)]
 struct Generations {
@@ -38,13 +42,13 @@ struct Generations {
 
 impl VersionPaths {
     pub(super) fn get(&self, volume: VolumeId, id: &VersionId) -> Option<VersionPath> {
-        let (key, known) = ((volume, id.file()), self.0.lock());
+        let (key, known) = ((volume, id.file()), self.known.lock());
         known.newer.get(&key).or_else(|| known.older.get(&key)).cloned()
     }
 
     pub(super) fn put(&self, volume: VolumeId, id: &VersionId, path: VersionPath) {
         let bytes = PATH_BYTES + path.below.names().iter().map(|name| NAME_BYTES + name.host_bytes().len()).sum::<usize>();
-        let (key, mut known) = ((volume, id.file()), self.0.lock());
+        let (key, mut known) = ((volume, id.file()), self.known.lock());
         if known.newer_bytes > cache_bytes() / CACHE_DIVISOR {
             (known.older, known.newer_bytes) = (std::mem::take(&mut known.newer), 0);
         }

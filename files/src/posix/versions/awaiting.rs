@@ -1,0 +1,29 @@
+//! The folders in which a client has looked for `.snapshot` before their first snapshot.
+//!
+//! Linux caches a missing name until its folder changes, and a snapshot changes no folder. So the
+//! node reports these folders as changed whenever a client asks.
+
+use std::collections::BTreeSet;
+
+use lease::FileKey;
+use parking_lot::RwLock;
+
+/// The set begins anew at this size. A forgotten folder shows its `.snapshot` after its next change.
+const FOLDERS_MAX: usize = 4096;
+
+#[derive(Debug, Default)]
+pub(super) struct AwaitingFolders(RwLock<BTreeSet<FileKey>>);
+
+impl AwaitingFolders {
+    pub(super) fn note(&self, folder: FileKey) {
+        let mut folders = self.0.write();
+        if folders.len() >= FOLDERS_MAX {
+            folders.clear();
+        }
+        folders.insert(folder);
+    }
+
+    pub(super) fn has(&self, folder: &FileKey) -> bool {
+        self.0.read().contains(folder)
+    }
+}
