@@ -1,17 +1,19 @@
 //! The node's budgets, and each client's part of them (docs/limits.md).
 //!
-//! A budget is one for the whole process, as its limit is. A client is one IPv4 address, or one IPv6 network of 64 bits.
+//! A budget is one for the whole process, as its limit is. A client is one IP address.
 
 mod descriptors;
+mod full_line;
 mod kept;
 mod listings;
 mod memory;
+mod parts;
 mod queues;
 mod readers;
 mod table;
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -19,23 +21,26 @@ use std::time::Duration;
 
 use lease::limits::{INTENTS_PER_SERVER_MAX, SESSIONS_PER_SERVER_MAX};
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 pub use self::descriptors::{Descriptors, OF_CONNECTION, descriptor_refusals};
 pub(crate) use self::descriptors::{OF_CREATE, OF_SHARE, note_refusal};
+pub(crate) use self::full_line::FullLine;
 #[doc(hidden)]
 pub use self::kept::{Charged, Kept, OverBudget, budget_refusals, state_in_use};
 pub(crate) use self::listings::ListingTurn;
 use self::listings::Listings;
-#[doc(hidden)]
-pub use self::memory::cache_bytes;
-use self::memory::memory_limit;
 pub use self::memory::{Memory, MemoryAccount, memory_in_use, memory_waits};
+#[doc(hidden)]
+pub use self::memory::{cache_bytes, memory_limit};
+pub use self::parts::host;
+#[doc(hidden)]
+pub use self::parts::{Part, Parts, network};
 pub(crate) use self::queues::Queues;
 pub(crate) use self::readers::{Reader, Readers};
 #[doc(hidden)]
 pub use self::table::table_room;
-pub(crate) use self::table::{Account, TableBudget, TableReservation};
+pub(crate) use self::table::{Account, Growth, TableBudget, TableReservation};
 use crate::posix::Searches;
 
 /// A waiting request checks the budget this often even if nothing is freed, because its limit may have risen.
@@ -43,11 +48,16 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// A client needs this much of a memory budget to log on, so it gets that even if the guests have
 /// used up their part. It covers four connections, and leaves room for the tokens of a logon.
 const LOGON_BYTES: u64 = 156 << 10;
+/// The opens and locks of one network that may be on their way to the table. The check of a file's
+/// limit cannot see them yet, so a client can exceed its part by this many.
+const GROWTH_UNDERWAY_MAX: u32 = 1024;
+const NFS_CONTEXTS_MAX: u64 = 131_072;
 
 static LEDGERS: [Ledger; BUDGETS] = [const {
     Ledger { used: AtomicU64::new(0), used_by_guests: AtomicU64::new(0), waiting: AtomicUsize::new(0), freed: Notify::const_new() }
 }; BUDGETS];
 static CLIENTS: Mutex<BTreeMap<IpAddr, Weak<Client>>> = Mutex::new(BTreeMap::new());
+static NETWORKS: Mutex<BTreeMap<IpAddr, Weak<Network>>> = Mutex::new(BTreeMap::new());
 
 /// Requests and responses each have half of the memory. A request keeps its part while it waits for its response's, so one pool could deadlock.
 #[derive(Debug, Clone, Copy)]
@@ -66,6 +76,8 @@ enum Budget {
     /// The node's sessions in the lease table, which limits them per node.
     Sessions,
     GuestSessions,
+    /// The Kerberos contexts of NFS users.
+    NfsContexts,
     /// The NFS namespace changes that the lease table remembers. The table limits them per node.
     NfsChanges,
 }
@@ -84,19 +96,45 @@ struct Ledger {
 #[derive(Debug)]
 pub struct Client {
     host: IpAddr,
+    network: Arc<Network>,
     held: [AtomicU64; BUDGETS],
     /// Only the first of the client's waiting requests checks a budget. Requests wait only for the
     /// first five budgets.
     turns: [tokio::sync::Mutex<()>; 5],
+    /// Paces the requests that have found a [`FullLine`].
+    retry_turn: tokio::sync::Mutex<()>,
     pub(crate) searches: Searches,
     pub(crate) listings: Listings,
 }
 
-/// The address by which the node tells clients apart: an IPv4 address, also if it is mapped, or the /64 prefix of an IPv6 address.
-pub fn host(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
-        canonical @ IpAddr::V4(_) => canonical,
+/// The use of the budgets by all clients of one [`network`].
+#[derive(Debug)]
+struct Network {
+    address: IpAddr,
+    held: [AtomicU64; BUDGETS],
+    held_by_guests: [AtomicU64; BUDGETS],
+    growth_underway: Arc<Semaphore>,
+}
+
+impl Network {
+    fn of(host: IpAddr) -> Arc<Network> {
+        let address = network(host);
+        let mut networks = NETWORKS.lock();
+        networks.get(&address).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let growth_underway = Arc::new(Semaphore::new(GROWTH_UNDERWAY_MAX as usize));
+            let new = Arc::new(Network { address, held: Default::default(), held_by_guests: Default::default(), growth_underway });
+            networks.insert(address, Arc::downgrade(&new));
+            new
+        })
+    }
+}
+
+impl Drop for Network {
+    fn drop(&mut self) {
+        let mut networks = NETWORKS.lock();
+        if networks.get(&self.address).is_some_and(|known| known.strong_count() == 0) {
+            networks.remove(&self.address);
+        }
     }
 }
 
@@ -105,8 +143,15 @@ impl Client {
     pub fn at(address: IpAddr) -> Arc<Client> {
         let (host, mut clients) = (host(address), CLIENTS.lock());
         clients.get(&host).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let (held, turns, searches, listings) = Default::default();
-            let client = Arc::new(Client { host, held, turns, searches, listings });
+            let client = Arc::new(Client {
+                host,
+                network: Network::of(host),
+                held: Default::default(),
+                turns: Default::default(),
+                retry_turn: tokio::sync::Mutex::default(),
+                searches: Searches::default(),
+                listings: Listings::default(),
+            });
             clients.insert(host, Arc::downgrade(&client));
             client
         })
@@ -114,6 +159,26 @@ impl Client {
 
     fn held(&self, budget: Budget) -> u64 {
         self.held[budget as usize].load(Ordering::Relaxed)
+    }
+
+    fn part(&self, budget: Budget) -> Part {
+        Part { own: self.held(budget), of_network: self.network.held[budget as usize].load(Ordering::Relaxed) }
+    }
+
+    fn part_among_guests(&self, budget: Budget) -> Part {
+        Part { own: self.held(budget), of_network: self.network.held_by_guests[budget as usize].load(Ordering::Relaxed) }
+    }
+
+    /// True if both clients are in one [`network`].
+    #[doc(hidden)]
+    pub fn shares_network_with(&self, other: &Client) -> bool {
+        Arc::ptr_eq(&self.network, &other.network)
+    }
+
+    /// Waits until the client may send a request for so many opens or locks to the table.
+    pub(crate) async fn begin_growth(&self, amount: u64) -> OwnedSemaphorePermit {
+        let amount = u32::try_from(amount).unwrap_or(u32::MAX).min(GROWTH_UNDERWAY_MAX);
+        Arc::clone(&self.network.growth_underway).acquire_many_owned(amount).await.expect("nobody closes the semaphore")
     }
 
     /// True if this amount has to fit into the half of a budget that clients without a logon share.
@@ -149,6 +214,11 @@ fn may_take(total: u64, used: u64, held: u64, amount: u64) -> bool {
     is_fair(total, used + amount, held + amount) || held == 0 && used + amount + amount / 4 <= total
 }
 
+/// True if both the client and its network may take `amount` more.
+fn has_room(total: u64, used: u64, part: Part, amount: u64) -> bool {
+    may_take(total, used, part.own, amount) && part.plus(amount).spares_other_networks(total, used + amount)
+}
+
 /// True once the node uses an eighth of the descriptors that its clients may have.
 fn are_descriptors_scarce() -> bool {
     Budget::Descriptors.ledger().used.load(Ordering::Relaxed) > Budget::Descriptors.total() / 8
@@ -168,7 +238,9 @@ impl Charge {
         let is_of_guest = client.pays_as_guest(self.budget, self.amount);
         if self.client.set((Arc::clone(client), is_of_guest)).is_ok() {
             client.held[self.budget as usize].fetch_add(self.amount, Ordering::Relaxed);
+            client.network.held[self.budget as usize].fetch_add(self.amount, Ordering::Relaxed);
             if is_of_guest {
+                client.network.held_by_guests[self.budget as usize].fetch_add(self.amount, Ordering::Relaxed);
                 self.budget.ledger().used_by_guests.fetch_add(self.amount, Ordering::Relaxed);
             }
         }
@@ -184,7 +256,9 @@ impl Drop for Charge {
         let ledger = self.budget.ledger();
         if let Some((client, is_of_guest)) = self.client.get() {
             client.held[self.budget as usize].fetch_sub(self.amount, Ordering::Relaxed);
+            client.network.held[self.budget as usize].fetch_sub(self.amount, Ordering::Relaxed);
             if *is_of_guest {
+                client.network.held_by_guests[self.budget as usize].fetch_sub(self.amount, Ordering::Relaxed);
                 ledger.used_by_guests.fetch_sub(self.amount, Ordering::Relaxed);
             }
         }
@@ -210,7 +284,7 @@ impl Budget {
     }
 
     fn is_memory(self) -> bool {
-        !matches!(self, Budget::Descriptors | Budget::Sessions | Budget::GuestSessions | Budget::NfsChanges)
+        !matches!(self, Budget::Descriptors | Budget::Sessions | Budget::GuestSessions | Budget::NfsContexts | Budget::NfsChanges)
     }
 
     fn total(self) -> u64 {
@@ -222,6 +296,7 @@ impl Budget {
             // The rest is for the node's own sessions.
             Budget::Sessions => (SESSIONS_PER_SERVER_MAX - 1024) as u64,
             Budget::GuestSessions => (SESSIONS_PER_SERVER_MAX / 4) as u64,
+            Budget::NfsContexts => NFS_CONTEXTS_MAX,
             Budget::NfsChanges => (INTENTS_PER_SERVER_MAX / 2) as u64,
         }
     }
@@ -238,13 +313,14 @@ impl Budget {
 
     /// Tries to take `amount` as if the budget's size were `total`.
     fn try_take_of(self, total: u64, amount: u64, client: Option<&Arc<Client>>) -> Option<Charge> {
-        let held = client.map_or(0, |client| client.held(self));
-        if client.is_some_and(|client| client.pays_as_guest(self, amount))
-            && !may_take(total / 2, self.ledger().used_by_guests.load(Ordering::Relaxed), held, amount)
+        let part = client.map(|client| client.part(self)).unwrap_or_default();
+        if let Some(client) = client
+            && client.pays_as_guest(self, amount)
+            && !has_room(total / 2, self.ledger().used_by_guests.load(Ordering::Relaxed), client.part_among_guests(self), amount)
         {
             return None;
         }
-        let fits = |used| may_take(total, used, held, amount).then_some(used + amount);
+        let fits = |used| has_room(total, used, part, amount).then_some(used + amount);
         self.ledger().used.fetch_update(Ordering::SeqCst, Ordering::SeqCst, fits).ok()?;
         let charge = Charge { budget: self, amount, client: OnceLock::new() };
         client.inspect(|client| charge.assign(client));

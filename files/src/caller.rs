@@ -9,11 +9,12 @@ use identity::Token;
 use lease::{CreateGuid, Delegation, FileKey, Limit, NfsRequest, OpenId, Rejection, RequestKey, SessionId};
 use storage::{NoRoom, SmbPath};
 use tenure_sdk::PendingRequest;
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::audit::Audited;
-use crate::budget::{self, Account, Charged, Client, Descriptors, Kept, ListingTurn, TableReservation};
+use crate::budget::{self, Account, Charged, Client, Descriptors, FullLine, Growth, Kept, ListingTurn, TableReservation};
 use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::rules::{Origin, Protocol};
@@ -269,6 +270,21 @@ impl Caller<'_> {
         }
     }
 
+    /// Fails if the client has its part of a file's opens or locks, and `adds` finds that the request
+    /// would add to them. Pass the result to [`answer_to_growth`](Caller::answer_to_growth).
+    pub(crate) async fn reserve_in_file(
+        &self,
+        growth: Growth,
+        adds: impl FnOnce(&lease::State) -> bool + Send + 'static,
+    ) -> Result<Option<OwnedSemaphorePermit>> {
+        let Some(client) = self.client() else { return Ok(None) };
+        let underway = client.begin_growth(growth.amount).await;
+        match self.service.check_file_limit(self.session, growth).await {
+            Err(refusal) if Box::pin(self.service.read_table(adds)).await? => Err(refusal.into()),
+            Ok(()) | Err(_) => Ok(Some(underway)),
+        }
+    }
+
     /// Reserves memory for an open of this path, or fails if the client has no room. Call this
     /// before creating the file, so that a refused request creates nothing.
     pub(crate) async fn reserve_for_open(&self, path: &SmbPath) -> Result<(Charged, Option<TableReservation>)> {
@@ -364,8 +380,32 @@ impl Caller<'_> {
     }
 
     /// Waits for the table's answer. The client may cancel the request.
-    pub(crate) async fn answer_to<T>(&mut self, mut pending: PendingRequest<T>) -> Result<T> {
-        if !pending.parked().await {
+    pub(crate) async fn answer_to<T>(&mut self, pending: PendingRequest<T>) -> Result<T> {
+        self.answer_to_growth(pending, None).await
+    }
+
+    /// Asks the table and waits for its answer, also if the file's line is full at first.
+    pub(crate) async fn ask_in_turn<T>(&mut self, begin: impl Fn(&Service) -> PendingRequest<T>) -> Result<T> {
+        let mut line = FullLine::default();
+        loop {
+            let pending = begin(&self.service);
+            match self.answer_to(pending).await {
+                Err(error) if FullLine::is_cause_of(&error) => {}
+                answer => return answer,
+            }
+            line.wait(self).await?;
+        }
+    }
+
+    /// Waits for the table's answer, and keeps `underway` until the table has the request.
+    pub(crate) async fn answer_to_growth<T>(
+        &mut self,
+        mut pending: PendingRequest<T>,
+        underway: Option<OwnedSemaphorePermit>,
+    ) -> Result<T> {
+        let is_parked = pending.parked().await;
+        drop(underway);
+        if !is_parked {
             return Ok(pending.finish().await?);
         }
         let cancel = self.waiter.cancellation();

@@ -138,6 +138,8 @@ pub const STRANDED_OPENS_SINCE: u32 = 27;
 /// of such a request while its change is in doubt.
 #[doc(hidden)]
 pub const REQUEST_KEYS_SINCE: u32 = 27;
+/// From this rule level on the blocking locks of a file leave room for its other parked requests.
+pub(crate) const BLOCKING_LOCKS_APART_SINCE: u32 = 27;
 /// From this rule level on every node knows a new file that has no owner or ACL yet.
 #[doc(hidden)]
 pub const UNFINISHED_FILES_SINCE: u32 = 27;

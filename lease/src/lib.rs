@@ -75,7 +75,7 @@ pub use state::LostMaker;
 #[doc(hidden)]
 pub use state::left_writes::LeftWrites;
 #[doc(hidden)]
-pub use state::{LOCK_BYTES, OPEN_BYTES, OldHandle};
+pub use state::{FileLimit, LOCK_BYTES, OPEN_BYTES, OldHandle};
 pub use time::LogTime;
 #[doc(hidden)]
 pub use vocabulary::{OPTION_MAY_BE_ABANDONED, OPTION_MAY_BE_REPEATED, OPTION_POSIX};

@@ -16,7 +16,8 @@ pub const CONNECTIONS_PER_CLIENT_MAX: usize = 64;
 pub const OPENS_PER_FILE_MAX: usize = 16_384;
 /// Opens of one stream, from rule level 14 on. Each of 50,000 clients may have the root of a share open several times.
 const MANY_OPENS_PER_FILE_MAX: usize = 262_144;
-/// Requests that wait on one stream of one file.
+/// Requests that wait on one stream of one file. From rule level 27 as many blocking locks can wait
+/// beside them.
 pub const PARKED_OPENS_PER_FILE_MAX: usize = 1024;
 /// Opens below a directory that its rename waits for, without those of delegations. With more it is refused as if one of them would not go.
 pub const OPENS_BELOW_MAX: usize = 1024;

@@ -92,8 +92,11 @@ impl Life {
     /// Adds a client, unless one has its id. Returns the one that has the id then.
     pub(crate) fn register(&self, client: Client) -> Result<Arc<Client>> {
         let mut clients = self.clients.lock();
-        let neighbours = clients.values().filter(|other| Arc::ptr_eq(&other.machine, &client.machine)).count();
-        Status::DELAY.when(clients.len() >= CLIENTS_MAX || neighbours >= CLIENTS_PER_ADDRESS_MAX)?;
+        let own = clients.values().filter(|other| Arc::ptr_eq(&other.machine, &client.machine)).count();
+        Status::DELAY.when(clients.len() >= CLIENTS_MAX || own >= CLIENTS_PER_ADDRESS_MAX)?;
+        let of_network = clients.values().filter(|other| other.machine.shares_network_with(&client.machine)).count();
+        let part = files::budget::Part { own: own as u64, of_network: of_network as u64 };
+        Status::DELAY.when(!part.spares_other_networks(CLIENTS_MAX as u64, clients.len() as u64))?;
         Ok(Arc::clone(clients.entry(client.id).or_insert_with(|| Arc::new(client))))
     }
 

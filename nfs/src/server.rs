@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use files::budget::{Client, Descriptors, Kept, host};
+use files::budget::{Client, Descriptors, Kept, Parts};
 use files::{NfsSecurity, Service};
 use identity::auth::{ServerNames, Users};
 use identity::domain::Domain;
@@ -179,7 +179,7 @@ async fn live(
 
 async fn accept(listener: TcpListener, port: Arc<Port>) {
     let pool = &port.pool;
-    let counts = Arc::new(Mutex::new(BTreeMap::<IpAddr, usize>::new()));
+    let counts = Arc::new(Mutex::new(Parts::default()));
     loop {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -193,12 +193,12 @@ async fn accept(listener: TcpListener, port: Arc<Port>) {
         let Some(life) = port.lives.borrow().clone() else { continue };
         let Some(descriptors) = Descriptors::for_connection(pool.note_accepted(&stream), &peer) else { continue };
         let Ok(charged) = Client::at(peer.ip()).charge(Kept::Connection) else { continue };
-        let (host, mut counted) = (host(peer.ip()), counts.lock());
-        if counted.values().sum::<usize>() >= CONNECTIONS_MAX || counted.get(&host) >= Some(&CONNECTIONS_PER_ADDRESS_MAX) {
+        let mut counted = counts.lock();
+        if !counted.has_room(peer.ip(), CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX) {
             tracing::debug!(%peer, "refusing an NFS connection: there are too many");
             continue;
         }
-        *counted.entry(host).or_default() += 1;
+        counted.add(peer.ip(), 1);
         let (pool, counts) = (Arc::clone(pool), Arc::clone(&counts));
         tokio::spawn(async move {
             let serve = |stream, leaving| connection::serve(stream, &life, leaving);
@@ -206,10 +206,7 @@ async fn accept(listener: TcpListener, port: Arc<Port>) {
                 tracing::debug!(%peer, %error, "an NFS connection could not be served");
             }
             drop((descriptors, charged));
-            counts.lock().retain(|address, count| {
-                *count -= usize::from(*address == host);
-                *count > 0
-            });
+            counts.lock().subtract(peer.ip(), 1);
         });
     }
 }

@@ -32,9 +32,11 @@ use crate::wire::frame;
 use crate::wire::negotiate::{Capabilities, Dialect};
 
 /// Frames that may wait for the socket. A client that does not read is not served any further.
-const OUTGOING_MAX: usize = 1024;
+/// One change can end all watches of a terminal server at once, or break all its leases.
+const OUTGOING_MAX: usize = 65_536;
 /// Logons of one connection that have begun and not ended.
-pub(crate) const SETUPS_MAX: usize = 16;
+/// After a failover, all users of a terminal server log on at once.
+pub(crate) const SETUPS_MAX: usize = 2048;
 /// Sessions of one connection that have ended and are remembered.
 const PAST_SESSIONS_MAX: usize = 16;
 
@@ -53,8 +55,6 @@ pub(crate) struct Connection {
     pub(crate) memory: MemoryAccount,
     /// The server requires signatures. That stays as NEGOTIATE has announced it.
     pub(crate) signing_required: bool,
-    /// Room for the named pipes that are opened through it.
-    pub(crate) pipes: Arc<tokio::sync::Semaphore>,
     negotiated: OnceLock<Negotiated>,
     /// The hash over the exchange so far, of 3.1.1.
     pub(crate) preauth: Mutex<PreauthHash>,
@@ -132,7 +132,6 @@ impl Connection {
             memory: MemoryAccount::new(Arc::clone(&origin.client)),
             origin,
             signing_required: config.requires_signing(),
-            pipes: Arc::new(tokio::sync::Semaphore::new(crate::dcerpc::PIPES_PER_CONNECTION_MAX)),
             negotiated: OnceLock::new(),
             preauth: Mutex::new(PreauthHash::new()),
             setups: Mutex::default(),

@@ -17,7 +17,7 @@ mod witness;
 mod workstation;
 
 pub(crate) use self::console::Client;
-pub(crate) use self::pipe::{PIPES_PER_CONNECTION_MAX, Pipe, Pipes};
+pub(crate) use self::pipe::{Pipe, Pipes};
 pub(crate) use self::tcp::{MAPPER_PORT, serve};
 pub(crate) use self::witness::Witness;
 

@@ -44,9 +44,9 @@ pub use ::files::{
 };
 #[doc(hidden)]
 pub use ::files::{
-    Busy, ClusterOpen, ClusterSession, Console, ExportOptions, FenceOrders, LateChange, Outage, Rates, Round,
-    budget::budget_refusals, budget::host, budget::memory_in_use, budget::memory_waits, budget::state_in_use, budget::table_room,
-    is_at_or_below, is_wanted, means_user,
+    Busy, ClusterOpen, ClusterSession, Console, ExportOptions, FenceOrders, LateChange, Outage, Rates, Round, budget::Parts,
+    budget::budget_refusals, budget::host, budget::memory_in_use, budget::memory_limit, budget::memory_waits, budget::network,
+    budget::state_in_use, budget::table_room, is_at_or_below, is_wanted, means_user,
 };
 pub use clients::{Clients, DIALECT_NAMES};
 pub use config::Config;
@@ -66,7 +66,7 @@ pub mod files {
         index_number, is_on_ceph, short_name,
     };
     #[doc(hidden)]
-    pub use storage::{CephMount, MountTable, Storage, Threads, WriteCache, is_panic_contained};
+    pub use storage::{CephMount, MountTable, Storage, Threads, WriteCache, is_panic_contained, limit_common_threads};
 }
 
 /// The address pool: addresses that go to another node with their clients.

@@ -8,7 +8,7 @@ use std::time::Duration;
 pub struct Limits {
     /// Connections that are served at once.
     pub connections_max: usize,
-    /// Connections of one address; of IPv6 the first 64 bits of it count, which is what one host has to itself.
+    /// Connections of one address.
     pub connections_per_address_max: usize,
     /// Sessions of one connection, those included whose logon has begun.
     pub sessions_per_connection_max: usize,
@@ -18,7 +18,8 @@ pub struct Limits {
     pub opens_per_session_max: usize,
     /// Credits that one connection holds (MS-SMB2 3.3.1.2): with a credit for each request, the requests that it can have under way.
     pub credits_max: u16,
-    /// Requests of one connection that wait for somebody else (MS-SMB2 3.3.4.2).
+    /// Requests of one connection that wait for somebody else (MS-SMB2 3.3.4.2). Watches and locks
+    /// leave the last eighth to other requests.
     pub waiting_max: usize,
     /// Bytes that one connection has under way: requests that are being carried out, and answers that were not sent yet. No more is read from a
     /// client that has so many.
@@ -46,12 +47,12 @@ impl Default for Limits {
             connections_max: 65_536,
             // Behind a load balancer, all clients of a node have one address.
             connections_per_address_max: 16_384,
-            sessions_per_connection_max: 256,
+            // A terminal server has the sessions and the watches of all its users on one connection.
+            sessions_per_connection_max: 8192,
             trees_per_session_max: 1024,
             opens_per_session_max: 16_384,
             credits_max: 8192,
-            // Of 512, as many as Windows has, one is for the request that is being looked at.
-            waiting_max: 511,
+            waiting_max: 32_768,
             in_flight_bytes_max: 64 << 20,
             without_session_max: Duration::from_secs(60),
             frame_time_max: Duration::from_secs(60),

@@ -16,6 +16,7 @@ from harness.host import PATIENCE, until
 from harness.raw import Connection, Refused, outcome
 
 NEGOTIATE, SESSION_SETUP, TREE_CONNECT, CREATE, CLOSE, FLUSH, READ, WRITE, LOCK, IOCTL, LIST, NOTIFY, QUERY, SET = 0, 1, 3, 5, 6, 7, 8, 9, 10, 11, 14, 15, 16, 17
+BREAK = 18
 # Access masks. Each of the first five includes the right to read attributes.
 MAY_LOOK, MAY_READ, MAY_WRITE, MAY_TOUCH, MAY_DELETE, MAY_SET_LIST = 0x80, 0x81, 0x83, 0x180, 0x10080, 0x60000
 # ShareAccess, CreateDisposition, CreateOptions and LeaseState.

@@ -46,6 +46,8 @@ pub enum Kept {
     NfsRecord(usize),
     /// A namespace change that the lease table remembers until the NFS client has the reply.
     NfsChange,
+    /// One of the node's Kerberos contexts of NFS users, without its memory.
+    NfsContext,
 }
 
 impl Kept {
@@ -79,6 +81,7 @@ impl Kept {
             Kept::Buffer(bytes) => (Budget::State, bytes),
             Kept::NfsSession(slots) => (Budget::State, 2048 + slots as usize * (128 + Kept::SHORT_REPLY_BYTES)),
             Kept::NfsRecord(name) => (Budget::State, 256 + name),
+            Kept::NfsContext => (Budget::NfsContexts, 1),
             Kept::NfsChange => (Budget::NfsChanges, 1),
         }
     }

@@ -132,7 +132,7 @@ pub(super) fn for_clients(limit: u64) -> u64 {
 }
 
 /// The least of the machine's memory, the limits of the process and those of its cgroups, in bytes.
-pub(super) fn memory_limit() -> u64 {
+pub fn memory_limit() -> u64 {
     static KNOWN: Mutex<Option<(Instant, u64)>> = Mutex::new(None);
     let mut known = KNOWN.lock();
     known.take_if(|(since, _)| since.elapsed() >= LIMIT_LASTS);

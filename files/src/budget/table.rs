@@ -4,10 +4,11 @@
 //! node checks the budget before it sends a request to the table. The node reads the sizes from its
 //! own replica. The other nodes report their memory limits and their largest clients.
 
+mod crowded;
 mod ledger;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +20,8 @@ use rpc::proto::v1 as pb;
 use tenure_sdk::Admin;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use self::crowded::CrowdedFiles;
+pub(crate) use self::crowded::Growth;
 use self::ledger::{Count, Ledger};
 use super::kept::{OverBudget, note_refusal};
 use super::{host, memory_limit};
@@ -58,6 +61,7 @@ impl Account {
 pub(crate) struct TableBudget {
     ledger: Mutex<Ledger>,
     owners: Mutex<Owners>,
+    crowded: Mutex<CrowdedFiles>,
     /// When the last count began. The node holds this lock while counting.
     counted: tokio::sync::Mutex<Option<Instant>>,
 }
@@ -92,6 +96,13 @@ pub fn table_room() -> u64 {
 }
 
 impl Owners {
+    /// The machines that have used this node as `client`.
+    fn hosts_of(&self, client: ClientGuid) -> BTreeSet<IpAddr> {
+        let lowest = Account { is_guest: false, host: Ipv4Addr::UNSPECIFIED.into() };
+        let owners = self.known.range((client, lowest)..).map(|(owner, _)| owner);
+        owners.take_while(|(known, _)| *known == client).map(|(_, account)| account.host).collect()
+    }
+
     /// Sums the table's memory by account, and forgets the clients that have left the table.
     fn count(&mut self, state: &State, own: ServerId, budget: u64) -> Count {
         let mut count = Count::of_table(state.bytes());

@@ -9,6 +9,7 @@ use storage::{ChangedFolders, Permit};
 use tenure_sdk::StandingIntent;
 
 use super::{By, unheld};
+use crate::budget::FullLine;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::repeats::NameEvent;
@@ -106,11 +107,17 @@ impl Share {
             Hold::Early(EarlyChange { service, open, until, intent, done: false })
         } else if service.has_intents() {
             let file = intent.file.clone();
-            let intent = intent.with_key(caller.waiter.request_key());
+            let intent = Arc::new(intent.with_key(caller.waiter.request_key()));
             caller.waiter.note_key_sent();
-            let pending = service.table.begin_intent(Arc::new(intent))?;
-            let request = pending.request();
-            caller.answer_to(pending).await?;
+            let mut line = FullLine::default();
+            let request = loop {
+                let pending = service.table.begin_intent(Arc::clone(&intent))?;
+                let request = pending.request();
+                match caller.answer_to(pending).await {
+                    Err(error) if FullLine::is_cause_of(&error) => line.wait(caller).await?,
+                    answer => break answer.and(Ok(request))?,
+                }
+            };
             let intent = service.table.standing_intent(request.sequence);
             // The table knows the intent now, so a client that moves after this check waits for it.
             caller.check_client_stays()?;

@@ -7,6 +7,7 @@ use lease::{ByteRange, LOCK_BYTES, Lock, LockSequence, RangeLock, Unlock};
 use tenure_boxed::boxed;
 
 use super::Open;
+use crate::budget::{FullLine, Growth};
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::terms::{AccessMask, Kind};
@@ -29,13 +30,21 @@ impl Open {
         let (file, id) = (self.key.clone(), self.id);
         let is_new = move |state: &lease::State| !sequence.is_some_and(|sequence| state.is_lock_replay(&file, id, sequence));
         // The table refuses a request with too many ranges, so the excess needs no room.
-        let _room = caller.reserve_in_table(locks.len().min(RANGES_PER_REQUEST_MAX) as u64 * LOCK_BYTES, is_new).await?;
+        let count = locks.len().min(RANGES_PER_REQUEST_MAX) as u64;
+        let _room = caller.reserve_in_table(count * LOCK_BYTES, is_new.clone()).await?;
         self.has_locked.store(true, Ordering::Relaxed);
         let stat = self.stat(caller).await?;
         // A host that has not given the data its place yet, or needs none for it, says less than there is.
         let lock =
             Lock { session: caller.session, open: self.id, locks, wait, sequence, allocation: stat.allocated.max(stat.size) };
-        caller.answer_to(caller.service.table.begin_lock(&lock)).await
+        let mut line = FullLine::default();
+        loop {
+            let underway = caller.reserve_in_file(Growth::locks(self.key.clone(), count), is_new.clone()).await?;
+            match caller.answer_to_growth(caller.service.table.begin_lock(&lock), underway).await {
+                Err(error) if FullLine::is_cause_of(&error) => line.wait(caller).await?,
+                answer => return answer,
+            }
+        }
     }
 
     /// Unlocks ranges in order, up to the first that is not locked.

@@ -12,6 +12,7 @@ use lease::{
 use tenure_boxed::boxed;
 
 use super::{Inode, OpenRequest};
+use crate::budget::Growth;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::open::Open;
@@ -148,7 +149,8 @@ impl Inode {
             share_id: self.share.config().share,
             ..lease::Open::default()
         };
-        let opened = caller.answer_to(caller.service.table.begin_open(open.lasting(name, lease_time))).await?;
+        let underway = caller.reserve_in_file(Growth::open(self.key()), |_| true).await?;
+        let opened = caller.answer_to_growth(caller.service.table.begin_open(open.lasting(name, lease_time)), underway).await?;
         self.resume(opened.open, request.access).inspect(|open| caller.hold(open))
     }
 }

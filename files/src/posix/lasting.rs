@@ -9,6 +9,7 @@ use lease::{
 use tenure_boxed::boxed;
 
 use super::{Entry, Inode};
+use crate::budget::Growth;
 use crate::caller::Caller;
 use crate::create::{Created, PosixOpen, Wanted};
 use crate::error::{Error, Result};
@@ -92,11 +93,12 @@ impl Inode {
         // A lock inside an existing lock splits that lock, so the table may gain two records.
         let file = self.key();
         let adds = move |state: &lease::State| wait || state.adds_nfs_locks(&file, owner, lock.range, Some(lock.exclusive));
-        let _room = caller.reserve_in_table(2 * LOCK_BYTES, adds).await?;
+        let _room = caller.reserve_in_table(2 * LOCK_BYTES, adds.clone()).await?;
         let stat = self.run(caller, Cost::Short, |inode, _| Ok(inode.handle()?.stat()?)).await?;
         let (name, allocation) = (self.handle()?.table_path(), stat.allocated.max(stat.size));
         let lock = NfsLock { file: self.key(), name, owner, lock, wait, reclaim: false, allocation };
-        caller.answer_to(caller.service.table.begin_nfs_lock(&lock)).await
+        let underway = caller.reserve_in_file(Growth::locks(self.key(), 2), adds).await?;
+        caller.answer_to_growth(caller.service.table.begin_nfs_lock(&lock), underway).await
     }
 
     /// Has SMB clients send the locks that they cache of this file.
@@ -113,7 +115,9 @@ impl Caller<'_> {
     #[boxed]
     pub async fn unlock_range(&mut self, file: FileKey, owner: NfsOwner, range: ByteRange) -> Result<()> {
         let asked = file.clone();
-        let _room = self.reserve_in_table(LOCK_BYTES, move |state| state.adds_nfs_locks(&asked, owner, range, None)).await?;
+        let adds = move |state: &lease::State| state.adds_nfs_locks(&asked, owner, range, None);
+        let _room = self.reserve_in_table(LOCK_BYTES, adds.clone()).await?;
+        let _underway = self.reserve_in_file(Growth::locks(file.clone(), 1), adds).await?;
         self.service.unlock_range(file, owner, range).await
     }
 }

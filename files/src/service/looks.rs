@@ -7,12 +7,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use lease::{Access, FileKey, OpenId, SessionId, Share as ShareMode, VolumeId};
+use lease::{Access, FileKey, Limit, OpenId, Rejection, SessionId, Share as ShareMode, VolumeId};
 use parking_lot::{Mutex, MutexGuard};
 use storage::Kind;
 use tenure_sdk::CallError;
 
 use super::Service;
+use crate::budget::Growth;
 use crate::open::Open;
 use crate::share::Cost;
 
@@ -116,6 +117,9 @@ impl Service {
     /// What the table calls an open. One that it does not know is opened there.
     pub(crate) async fn known(&self, session: SessionId, open: &Open) -> Result<OpenId, CallError> {
         let Some(look) = &open.look else { return Ok(open.id) };
+        if !look.initialized() && self.check_file_limit(session, Growth::open(open.key.clone())).await.is_err() {
+            return Err(CallError::Rejected(Rejection::LimitReached(Limit::OpensPerFile)));
+        }
         let (handle, parent) = (Arc::clone(&open.handle), Some(open.handle.parent()));
         // The file may have moved into a lent folder. An open that names no folder has all of them recalled.
         let moved = self.may_have_lent_folders(&open.share.config())

@@ -1,5 +1,6 @@
 //! The sessions and connections of clients in the lease table, and their answers to breaks.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use lease::limits::UNRECORDED_MAX;
@@ -7,7 +8,7 @@ use lease::{Break, Caching, ClientGuid, ConnectionId, Generation, LeaseKey, Open
 use tenure_boxed::boxed;
 
 use super::Service;
-use crate::budget::Account;
+use crate::budget::{Account, Growth, OverBudget};
 use crate::error::Result;
 use crate::rules::Origin;
 
@@ -19,6 +20,16 @@ impl Service {
         if self.near.is_some() {
             self.shares.table_budget.note_owner(client, Account::of(origin, is_guest));
         }
+    }
+
+    /// Fails if the machine of this session would exceed its part of a file's opens or locks.
+    #[boxed]
+    pub(crate) async fn check_file_limit(&self, session: SessionId, growth: Growth) -> std::result::Result<(), OverBudget> {
+        let Some(near) = &self.near else { return Ok(()) };
+        let budget = Arc::clone(&self.shares.table_budget);
+        let checked = near.read(move |state| budget.check_file(state, session, &growth)).await;
+        // Without a replica to read, only the table's own limit holds.
+        checked.map_or(Ok(()), |(_, verdict)| verdict)
     }
 
     /// A number for a connection that no other has in this incarnation.

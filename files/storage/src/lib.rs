@@ -107,5 +107,7 @@ pub use sys::storage_calls;
 #[doc(hidden)]
 pub use threads::contained::{contain_panics, is_panic_contained};
 pub use threads::inline::{InlineCall, STUCK_AFTER, worker_is_stuck};
+#[doc(hidden)]
+pub use threads::limit_common_threads;
 pub use threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
 pub use volume::{Setting, Space, Volume};

@@ -31,7 +31,33 @@ const RESERVED_THREADS: usize = 2;
 /// Threads of the process beyond the reserved ones. Hundreds of shares may lie on one mount that hangs.
 const COMMON_THREADS_MAX: usize = 1024;
 
-static COMMON_FREE: AtomicUsize = AtomicUsize::new(COMMON_THREADS_MAX);
+static COMMON_ALLOWED: AtomicUsize = AtomicUsize::new(COMMON_THREADS_MAX);
+static COMMON_USED: AtomicUsize = AtomicUsize::new(0);
+
+/// Lowers the number of threads that all shares have in common, for a process with little memory.
+pub fn limit_common_threads(count: usize) {
+    COMMON_ALLOWED.store(count.min(COMMON_THREADS_MAX), Ordering::Relaxed);
+}
+
+fn take_common() -> bool {
+    let allowed = COMMON_ALLOWED.load(Ordering::Relaxed);
+    COMMON_USED.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |used| (used < allowed).then_some(used + 1)).is_ok()
+}
+
+/// One of the common threads, for work that starts its own thread. Dropping it gives it back.
+pub(crate) struct CommonThread(());
+
+impl CommonThread {
+    pub(crate) fn take() -> Option<CommonThread> {
+        take_common().then(|| CommonThread(()))
+    }
+}
+
+impl Drop for CommonThread {
+    fn drop(&mut self) {
+        COMMON_USED.fetch_sub(1, Ordering::Relaxed);
+    }
+}
 
 /// The right to a number of threads, with the queue of work for them. It costs no thread while it has no work. Clones share it.
 #[derive(Clone)]
@@ -125,7 +151,6 @@ impl Threads {
         queue.last_number += 1;
         let job = (queue.last_number, job);
         queue.submitted.insert(job.0, Instant::now());
-        let take_common = || COMMON_FREE.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| free.checked_sub(1)).is_ok();
         if queue.busy >= queue.limit || queue.lanes.is_full(session) || queue.busy >= RESERVED_THREADS && !take_common() {
             return queue.lanes.push(session, job);
         }
@@ -153,7 +178,7 @@ impl Threads {
         let next = queue.lanes.begin_next();
         if next.is_none() {
             queue.busy -= 1;
-            COMMON_FREE.fetch_add(usize::from(queue.busy >= RESERVED_THREADS), Ordering::Relaxed);
+            COMMON_USED.fetch_sub(usize::from(queue.busy >= RESERVED_THREADS), Ordering::Relaxed);
         }
         next
     }

@@ -1,13 +1,13 @@
 //! What a client can have of each thing.
 
 use crate::id::{ClientGuid, FileKey, Incarnation, RequestId, Sequence, ServerId};
-use crate::levels::REQUEST_KEYS_SINCE;
+use crate::levels::{BLOCKING_LOCKS_APART_SINCE, REQUEST_KEYS_SINCE};
 use crate::limits::{
     INTENTS_PER_SERVER_MAX, LEASES_PER_CLIENT_MAX, LockLimits, NAME_BYTES_MAX, OPENS_PER_CLIENT_MAX, PARKED_OPENS_PER_FILE_MAX,
     PARKED_PER_CLIENT_MAX, path_bytes_max,
 };
 use crate::outcome::{Limit, Rejection};
-use crate::state::{File, Granted, State};
+use crate::state::{File, Granted, State, Waiting};
 
 /// Refuses when there is so much of something already.
 fn below(count: usize, most: usize, limit: Limit) -> Result<(), Rejection> {
@@ -54,9 +54,30 @@ impl State {
         self.room_for_intent(server)
     }
 
+    /// The parked locks that have a limit of their own. They can wait for ever, so they must not
+    /// take the places of the requests that wait for a break.
+    fn blocking_locks(&self, line: &FileKey) -> usize {
+        if self.rule_level() < BLOCKING_LOCKS_APART_SINCE {
+            return 0;
+        }
+        let blocks = |waiting: &Waiting| match waiting {
+            Waiting::Lock(lock) => lock.wait,
+            Waiting::NfsLock(lock) => lock.wait,
+            Waiting::Open(_) | Waiting::Operation { .. } | Waiting::Access(_) | Waiting::Intent(_) => false,
+        };
+        self.file(line).into_iter().flat_map(File::parked).filter(|parked| blocks(&parked.waiting)).count()
+    }
+
+    pub(super) fn room_for_blocking_lock(&self, line: &FileKey) -> Result<(), Rejection> {
+        below(self.blocking_locks(line), PARKED_OPENS_PER_FILE_MAX, Limit::ParkedOpensPerFile)
+    }
+
     /// Whether one more request can be put in line on a file: of this client, if it is one's.
     pub(super) fn room_in_line(&self, line: &FileKey, client: Option<ClientGuid>) -> Result<(), Rejection> {
-        below(self.file(line).map_or(0, |file| File::parked(file).len()), PARKED_OPENS_PER_FILE_MAX, Limit::ParkedOpensPerFile)?;
+        let all = self.file(line).map_or(0, |file| file.parked().len());
+        if all >= PARKED_OPENS_PER_FILE_MAX {
+            below(all - self.blocking_locks(line), PARKED_OPENS_PER_FILE_MAX, Limit::ParkedOpensPerFile)?;
+        }
         let parked = client.map_or(0, |client| self.index().owners.of(client).parked);
         below(parked, PARKED_PER_CLIENT_MAX, Limit::ParkedPerClient)
     }

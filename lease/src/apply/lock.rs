@@ -49,6 +49,11 @@ impl Step<'_> {
             self.ask_about_locks(&file);
         }
         if answer.is_none() {
+            if asked.wait
+                && let Err(rejection) = self.state.room_for_blocking_lock(&file)
+            {
+                return Some(Err(rejection));
+            }
             let client = self.state.session(asked.session).expect("the session was just looked at").client;
             self.park(id, &file, Some(client), Waiting::Lock(asked.clone()));
         }

@@ -7,7 +7,7 @@ use super::demand::{Demands, Taken, Taker};
 use super::free::Wanted;
 use crate::command::{NfsLock, NfsUnlock};
 use crate::id::{FileKey, NfsClient, RequestId};
-use crate::limits::{LockLimits, PARKED_OPENS_PER_FILE_MAX, PARKED_PER_CLIENT_MAX};
+use crate::limits::{LockLimits, PARKED_PER_CLIENT_MAX};
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::range::{ByteRange, LockOwner};
 use crate::state::{Answer, File, Hold, Keyed, LockRecord, Locks, Own, Replaced, State, Waiting};
@@ -31,6 +31,11 @@ impl Step<'_> {
         }
         let answer = self.attempt_nfs_lock(id, asked, false);
         if answer.is_none() {
+            if asked.wait
+                && let Err(rejection) = self.state.room_for_blocking_lock(&asked.file)
+            {
+                return Some(Err(rejection));
+            }
             self.park(id, &asked.file, Some(asked.owner.client.guid()), Waiting::NfsLock(asked.clone()));
         }
         answer
@@ -91,7 +96,7 @@ impl Step<'_> {
             Err(rejection) => return Some(Err(rejection)),
             Ok(taken) => taken != Taken::All,
         };
-        let full = |state: &State| state.file(file).is_some_and(|record| record.parked().len() >= PARKED_OPENS_PER_FILE_MAX);
+        let full = |state: &State| state.room_in_line(file, None).is_err();
         if self.end_free_use(file, Own::default(), None, Wanted::Lock) {
             if !parked && full(self.state) {
                 return Some(Err(Rejection::LimitReached(Limit::ParkedOpensPerFile)));

@@ -110,6 +110,10 @@ impl Locks {
         self.owners.get(&owner).map_or(0, BTreeSet::len)
     }
 
+    pub(super) fn counts_by_owner(&self) -> impl Iterator<Item = (LockOwner, usize)> {
+        self.owners.iter().map(|(owner, locks)| (*owner, locks.len()))
+    }
+
     /// Adds a lock; false if its number is taken.
     pub(crate) fn add(&mut self, lock: LockRecord) -> bool {
         let LockRecord { number, owner, lock: RangeLock { range, exclusive: _ } } = lock;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use files::KerberosUser;
-use files::budget::{Client, OverBudget, host};
+use files::budget::{Charged, Client, Kept, OverBudget, host};
 use identity::auth::{GssKey, GssLogon, TicketRefused, user_digest};
 use identity::domain::{Domain, now};
 use parking_lot::Mutex;
@@ -18,7 +18,6 @@ use super::{Header, Procedure, Refused, SERVICES, TOKEN_BYTES_MAX, Verified, sig
 use crate::onc::{self, AuthError};
 use crate::xdr::{Reader, Writer};
 
-const CONTEXTS_MAX: usize = 131_072;
 /// For one user on one machine. Linux has a context for each level and each address of the server.
 const CONTEXTS_PER_USER_MAX: usize = 64;
 /// A context ends at this sequence number.
@@ -38,6 +37,7 @@ pub(super) struct Context {
     machine: IpAddr,
     window: Mutex<Window>,
     used_at: Mutex<Instant>,
+    _place: Charged,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -46,8 +46,6 @@ enum LogonError {
     Ticket(#[from] TicketRefused),
     #[error(transparent)]
     Budget(#[from] OverBudget),
-    #[error("the node has {CONTEXTS_MAX} Kerberos contexts of NFS clients")]
-    Full,
 }
 
 /// The contexts by their handles.
@@ -83,18 +81,18 @@ impl Contexts {
         let (handle, mut out) = (first | u128::from(rand::random::<u64>()), signed_head(&onc::success(xid), &key, WIDTH));
         out.bytes(&handle.to_be_bytes()).u32(0).u32(0).u32(WIDTH).bytes(&reply);
 
+        let machine = Client::at(client);
+        let place = machine.charge_if_room(Kept::NfsContext);
         let mut all = self.all.lock();
         let own = all.range(first..=first | u128::from(u64::MAX));
         // A restarted machine leaves its contexts behind, so the least recently used one goes.
-        if (own.clone().count() >= CONTEXTS_PER_USER_MAX || all.len() >= CONTEXTS_MAX)
+        if (own.clone().count() >= CONTEXTS_PER_USER_MAX || place.is_none())
             && let Some((&oldest, _)) = own.min_by_key(|(_, context)| *context.used_at.lock())
         {
             all.remove(&oldest);
         }
-        if all.len() >= CONTEXTS_MAX {
-            return Err(LogonError::Full);
-        }
-        let user = Arc::new(KerberosUser::new(name, token, &Client::at(client))?);
+        let place = place.map_or_else(|| machine.charge(Kept::NfsContext), Ok)?;
+        let user = Arc::new(KerberosUser::new(name, token, &machine)?);
         let context = Context {
             key,
             user,
@@ -103,6 +101,7 @@ impl Contexts {
             machine: host(client),
             window: Window::new().into(),
             used_at: Instant::now().into(),
+            _place: place,
         };
         all.insert(handle, Arc::new(context));
         Ok(out)

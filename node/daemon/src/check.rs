@@ -16,7 +16,7 @@ use tenure_common::exit::Failure;
 use tenure_common::output;
 
 use super::args::Serve;
-use super::{folder, security};
+use super::{folder, memory, security};
 use crate::telemetry;
 
 /// The result of the check.
@@ -36,6 +36,9 @@ struct Findings {
 pub(super) fn run(serve: Serve) -> Result<(), Failure> {
     let (config, faults) = Config::examine(serve.config.as_deref(), serve.overrides);
     let mut found = Findings { faults: faults.iter().map(ToString::to_string).collect(), notes: Vec::new() };
+    if let Err(failure) = memory::check_limit() {
+        found.faults.push(failure.to_string());
+    }
     if let Some(config) = &config {
         found.certificates(config);
         found.front(config);

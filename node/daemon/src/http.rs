@@ -1,13 +1,14 @@
 //! Accepts the connections of browsers and probes, within limits that protect the cluster.
 
-use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Weak};
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
+use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -31,25 +32,26 @@ pub(super) async fn accept<F: Future<Output = ()> + Send + 'static>(
     // Browsers must not use up the descriptors that the node keeps for the cluster.
     let affordable = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit / 32).ok());
     let most = affordable.unwrap_or(CONNECTIONS_MAX).clamp(1, CONNECTIONS_MAX);
-    let (places, mut connected) = (Arc::new(Semaphore::new(most)), Vec::<Weak<IpAddr>>::new());
+    let places = Arc::new(Semaphore::new(most));
+    let connected = Arc::new(Mutex::new(smb::Parts::default()));
     while let Ok(place) = Arc::clone(&places).acquire_owned().await {
         let Ok((stream, peer)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
         // One client with all places would fail the probes, and a supervisor would end the node.
-        let host = Arc::new(smb::host(peer.ip()));
-        connected.retain(|other| other.strong_count() > 0);
-        if connected.iter().filter_map(Weak::upgrade).filter(|other| *other == host).count() >= most.div_ceil(2) {
+        if !connected.lock().has_room(peer.ip(), most, most.div_ceil(2)) {
             continue;
         }
-        connected.push(Arc::downgrade(&host));
+        connected.lock().add(peer.ip(), 1);
+        let connected = Arc::clone(&connected);
         let serving = serve(stream, peer);
         tokio::spawn(async move {
             if tokio::time::timeout(within, serving).await.is_err() {
                 tracing::debug!(target: "tenure::serve::http", %peer, "an HTTP connection has taken too long");
             }
-            drop((place, host));
+            connected.lock().subtract(peer.ip(), 1);
+            drop(place);
         });
     }
 }

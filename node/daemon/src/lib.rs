@@ -24,6 +24,7 @@ mod lifeline;
 mod lobby;
 mod meeting;
 mod member_note;
+mod memory;
 mod notify;
 mod own_survey;
 mod program;
@@ -62,6 +63,9 @@ const TASKS_END_WITHIN: Duration = Duration::from_millis(500);
 pub fn run(serve: Serve, variables: &[String]) -> Result<(), Failure> {
     if serve.check {
         return check::run(serve);
+    }
+    if !serve.print_config {
+        memory::fit_into_limit()?;
     }
     let config = Config::load(serve.config.as_deref(), serve.overrides)?;
     if serve.print_config {

@@ -24,6 +24,9 @@ enum QueueKey {
     ClientAndDomain(Option<IpAddr>, ForeignDomain),
     /// A client's logons to all other domains. A client can make up any number of those.
     ClientToForeign(Option<IpAddr>),
+    /// One machine can take many addresses of an IPv6 network, so networks take turns too.
+    NetworkAndDomain(Option<IpAddr>, ForeignDomain),
+    NetworkToForeign(Option<IpAddr>),
     Domain(ForeignDomain),
     /// All logons to other domains.
     AllForeign,
@@ -34,8 +37,9 @@ impl QueueKey {
     fn places(&self) -> usize {
         match self {
             QueueKey::ClientAndDomain(..) => 8,
-            QueueKey::Domain(_) => 16,
+            QueueKey::NetworkAndDomain(..) | QueueKey::Domain(_) => 16,
             QueueKey::ClientToForeign(_) => 24,
+            QueueKey::NetworkToForeign(_) => 48,
             QueueKey::AllForeign => 72,
         }
     }
@@ -88,14 +92,17 @@ impl Turns {
     }
 
     /// Waits until a logon of this client to this domain may go on.
-    pub async fn take(self: &Arc<Self>, client: Option<IpAddr>, domain: ForeignDomain) -> Turn {
+    pub async fn take(self: &Arc<Self>, client: Option<IpAddr>, network: Option<IpAddr>, domain: ForeignDomain) -> Turn {
         let mut turn = Turn { turns: Arc::clone(self), entered: Vec::new(), places: Vec::new() };
         turn.enter(QueueKey::ClientAndDomain(client, domain.clone())).await;
         if domain.is_some() {
             turn.enter(QueueKey::ClientToForeign(client)).await;
+            turn.enter(QueueKey::NetworkAndDomain(network, domain.clone())).await;
+            turn.enter(QueueKey::NetworkToForeign(network)).await;
             turn.enter(QueueKey::Domain(domain)).await;
             turn.enter(QueueKey::AllForeign).await;
         } else {
+            turn.enter(QueueKey::NetworkAndDomain(network, None)).await;
             turn.enter(QueueKey::Domain(None)).await;
         }
         turn
@@ -139,7 +146,7 @@ mod tests {
     }
 
     fn at_once(turns: &Arc<Turns>, number: u8, domain: Option<&str>) -> Option<Turn> {
-        turns.take(Some(client(number)), domain.map(str::to_owned)).now_or_never()
+        turns.take(Some(client(number)), Some(client(number)), domain.map(str::to_owned)).now_or_never()
     }
 
     #[test]
@@ -165,7 +172,8 @@ mod tests {
     fn a_new_client_goes_before_the_backlog_of_others() {
         let turns = Arc::default();
         let mut running: Vec<Turn> = (0..16).filter_map(|number| at_once(&turns, number % 2, None)).collect();
-        let [mut backlog, mut newcomer] = [1, 2].map(|number| Box::pin(turns.take(Some(client(number)), None)));
+        let [mut backlog, mut newcomer] =
+            [1, 2].map(|number| Box::pin(turns.take(Some(client(number)), Some(client(number)), None)));
         assert!(backlog.as_mut().now_or_never().is_none() && newcomer.as_mut().now_or_never().is_none());
         running.pop();
         assert!(backlog.as_mut().now_or_never().is_none() && newcomer.now_or_never().is_some());

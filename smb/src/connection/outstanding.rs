@@ -9,12 +9,15 @@ use tokio_util::sync::CancellationToken;
 
 use super::Connection;
 use crate::limits::Refusal;
+use crate::wire::Command;
 
 /// Requests that are being carried out.
 #[derive(Debug, Default)]
 pub(super) struct Outstanding {
     requests: BTreeMap<u64, InFlight>,
-    /// Those of them that wait, and how many bytes they have.
+    /// The message id for each AsyncId.
+    by_async_id: BTreeMap<u64, u64>,
+    /// The requests that wait, and how many bytes they have.
     waiting: usize,
     waiting_bytes: usize,
 }
@@ -43,9 +46,15 @@ impl Connection {
     }
 
     /// Counts a request among those that wait; false if as many do as may (MS-SMB2 3.3.4.2).
-    pub(crate) fn count_waiting(&self, message_id: u64) -> bool {
+    pub(crate) fn count_waiting(&self, message_id: u64, command: Command) -> bool {
         let limits = &self.config.limits;
-        let bytes_max = usize::try_from(limits.in_flight_bytes_max).unwrap_or(usize::MAX);
+        let mut waiting_max = limits.waiting_max;
+        let mut bytes_max = usize::try_from(limits.in_flight_bytes_max).unwrap_or(usize::MAX);
+        // These requests can wait for ever. They must leave room for an open that waits for a break.
+        if matches!(command, Command::ChangeNotify | Command::Lock) {
+            waiting_max -= waiting_max / 8;
+            bytes_max -= bytes_max / 8;
+        }
         let mut outstanding = self.outstanding.lock();
         let (waiting, waiting_bytes) = (outstanding.waiting, outstanding.waiting_bytes);
         // What the end of the connection has taken is counted no more.
@@ -53,7 +62,7 @@ impl Connection {
             return true;
         };
         let waiting_bytes = waiting_bytes.saturating_add(request.bytes);
-        if waiting >= limits.waiting_max || waiting_bytes > bytes_max {
+        if waiting >= waiting_max || waiting_bytes > bytes_max {
             drop(outstanding);
             self.refuse(Refusal::Waiting, "the client has too many pending requests");
             return false;
@@ -70,7 +79,10 @@ impl Connection {
         let async_id = self.async_last.fetch_add(1, Ordering::Relaxed) + 1;
         let mut outstanding = self.outstanding.lock();
         if let Some(request) = outstanding.requests.get_mut(&message_id) {
-            request.async_id = Some(async_id);
+            if let Some(earlier) = request.async_id.replace(async_id) {
+                outstanding.by_async_id.remove(&earlier);
+            }
+            outstanding.by_async_id.insert(async_id, message_id);
         }
         async_id
     }
@@ -90,7 +102,11 @@ impl Connection {
 
     pub(crate) fn end_request(&self, message_id: u64) {
         let mut outstanding = self.outstanding.lock();
-        if let Some(request) = outstanding.requests.remove(&message_id).filter(|request| request.waiting.is_some()) {
+        let Some(request) = outstanding.requests.remove(&message_id) else { return };
+        if let Some(async_id) = request.async_id {
+            outstanding.by_async_id.remove(&async_id);
+        }
+        if request.waiting.is_some() {
             outstanding.waiting -= 1;
             outstanding.waiting_bytes -= request.bytes;
         }
@@ -100,7 +116,7 @@ impl Connection {
     pub(crate) fn cancel_request(&self, async_id: Option<u64>, message_id: u64) {
         let outstanding = self.outstanding.lock();
         let request = match async_id {
-            Some(id) => outstanding.requests.values().find(|request| request.async_id == Some(id)),
+            Some(id) => outstanding.by_async_id.get(&id).and_then(|message_id| outstanding.requests.get(message_id)),
             None => outstanding.requests.get(&message_id),
         };
         if let Some(request) = request {

@@ -10,7 +10,7 @@ use identity::Token;
 use identity::ndr::Reader;
 use lease::OpenId;
 use parking_lot::{Mutex, MutexGuard};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::watch;
 
 use super::association::{ARGUMENT_BYTES_MAX, Association, Call, Received, SMALL_ARGUMENT_BYTES_MAX};
 use super::console::{self, Client, Listing};
@@ -19,7 +19,7 @@ use super::{Answer, Fault, Interface, pdu, srvsvc, workstation};
 use crate::config::Config;
 use crate::wire::NtStatus;
 
-pub(crate) const PIPES_PER_CONNECTION_MAX: usize = 32;
+const PIPES_PER_TREE_MAX: usize = 32;
 /// Fragments that may wait for the client when it sends another call.
 const UNREAD_MAX: usize = 16;
 
@@ -44,7 +44,6 @@ pub(crate) struct Pipe {
     output: VecDeque<Vec<u8>>,
     /// Wakes the reads that wait: at each write, and when the pipe is dropped.
     written: watch::Sender<()>,
-    _place: OwnedSemaphorePermit,
     charged: Charged,
     /// The charge for the pipe's buffers, at their size after the last write.
     buffers: Option<Charged>,
@@ -58,19 +57,23 @@ impl Pipes {
     pub(crate) fn open(
         &self,
         name: &str,
-        (config, peer, room): (&Arc<Config>, &str, &Arc<Semaphore>),
+        config: &Arc<Config>,
+        peer: &str,
         token: Arc<Token>,
         origin: &Origin,
     ) -> Result<OpenId, NtStatus> {
         let interfaces = interfaces_of(name).ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)?;
-        let place = Arc::clone(room).try_acquire_owned().map_err(|_| NtStatus::INSUFFICIENT_RESOURCES)?;
+        let mut all = self.all();
+        if all.len() >= PIPES_PER_TREE_MAX {
+            return Err(NtStatus::INSUFFICIENT_RESOURCES);
+        }
         let charged = origin.client.charge(Kept::Buffer(PIPE_BYTES)).map_err(|_| NtStatus::INSUFFICIENT_RESOURCES)?;
         let bytes_max = if token.is_anonymous() { SMALL_ARGUMENT_BYTES_MAX } else { ARGUMENT_BYTES_MAX };
         let association = Some(Association::new(Arc::clone(config), peer.to_owned(), interfaces, bytes_max));
         let (policies, listing, input, output, written) = Default::default();
         let id = OpenId::new(rand::random::<u64>() >> 1);
-        let pipe = Pipe { association, token, policies, listing, input, output, written, _place: place, charged, buffers: None };
-        self.all().insert(id, Arc::new(pipe.into()));
+        let pipe = Pipe { association, token, policies, listing, input, output, written, charged, buffers: None };
+        all.insert(id, Arc::new(pipe.into()));
         Ok(id)
     }
 

@@ -136,7 +136,7 @@ async fn transceive(context: &mut Context, pipes: &Pipes, message: &[u8], out: &
 fn create(context: &mut Context, pipes: &Pipes, message: &[u8]) -> Result<CreateResponse, NtStatus> {
     let name = CreateRequest::decode(message).map_err(malformed)?.name;
     let (connection, token) = (&context.connection, context.session()?.token());
-    let opened = pipes.open(&name, (&connection.config, &connection.peer, &connection.pipes), token, &connection.origin);
+    let opened = pipes.open(&name, &connection.config, &connection.peer, token, &connection.origin);
     context.relate(opened);
     Ok(CreateResponse { allocation_size: ALLOCATION_BYTES, ..super::create::without_file(context.identity().file_id(opened?)) })
 }

@@ -21,7 +21,7 @@ impl Context {
     /// # Errors
     /// STATUS_INSUFFICIENT_RESOURCES if too many of the client's requests wait already: then this one should not.
     pub(crate) fn pend(&mut self) -> Result<(), NtStatus> {
-        if !self.connection.count_waiting(self.header.message_id) {
+        if !self.connection.count_waiting(self.header.message_id, self.header.command) {
             return Err(NtStatus::INSUFFICIENT_RESOURCES);
         }
         if self.has_interim() {

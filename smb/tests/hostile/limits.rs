@@ -226,7 +226,7 @@ async fn a_long_frame_takes_as_long_however_many_users_there_are() {
     for _ in 0..OTHERS {
         let mut other = Peer::connect(&stage).await;
         logons.spawn(async move {
-            for _ in 0..Limits::default().sessions_per_connection_max {
+            for _ in 0..256 {
                 other.log_on().await;
             }
             other

@@ -5,16 +5,16 @@
 //! counts. They are too low only by what other nodes have admitted since their last report.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 
 use rpc::proto::v1 as pb;
 
 use super::Account;
-use crate::budget::is_fair;
+use crate::budget::{Part, Parts, network};
 
 /// All guests together may use the budget divided by this number.
 const GUEST_BUDGET_DIVISOR: u64 = 8;
-/// The most clients in a node's report. The omitted clients use too little to be refused.
+/// The most clients in a node's report, and the most networks of its other clients. What the report
+/// omits is too little to be refused.
 const REPORTED_MAX: usize = 256;
 
 /// Bytes of the table by account.
@@ -22,32 +22,37 @@ const REPORTED_MAX: usize = 256;
 struct Sums {
     all: u64,
     guests: u64,
-    by_account: BTreeMap<Account, u64>,
+    of_users: Parts,
+    of_guests: Parts,
 }
 
 impl Sums {
+    fn parts_for(&mut self, account: Account) -> &mut Parts {
+        if account.is_guest { &mut self.of_guests } else { &mut self.of_users }
+    }
+
     fn add(&mut self, account: Account, bytes: u64) {
         self.all += bytes;
         self.guests += if account.is_guest { bytes } else { 0 };
-        *self.by_account.entry(account).or_default() += bytes;
+        self.parts_for(account).add(account.host, bytes);
     }
 
     fn subtract(&mut self, account: Account, bytes: u64) {
         self.all -= bytes;
         self.guests -= if account.is_guest { bytes } else { 0 };
-        match self.of(account) - bytes {
-            0 => self.by_account.remove(&account),
-            rest => self.by_account.insert(account, rest),
-        };
+        self.parts_for(account).subtract(account.host, bytes);
     }
 
-    fn of(&self, account: Account) -> u64 {
-        self.by_account.get(&account).copied().unwrap_or_default()
+    fn accounts(&self) -> impl Iterator<Item = (Account, u64)> {
+        let users = self.of_users.hosts().map(|(host, bytes)| (Account { is_guest: false, host }, bytes));
+        let guests = self.of_guests.hosts().map(|(host, bytes)| (Account { is_guest: true, host }, bytes));
+        users.chain(guests)
     }
 
-    /// A machine's use with and without a logon.
-    fn of_host(&self, host: IpAddr) -> u64 {
-        [false, true].map(|is_guest| self.of(Account { is_guest, host })).iter().sum()
+    fn largest_first(&self) -> Vec<(Account, u64)> {
+        let mut accounts: Vec<_> = self.accounts().collect();
+        accounts.sort_unstable_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
+        accounts
     }
 }
 
@@ -127,9 +132,19 @@ impl Ledger {
             let elsewhere: u64 = self.reports.values().map(|report| part(&report.sums)).sum();
             part(connected).max(part(reported) + elsewhere) + admitted(part)
         };
-        let fits = is_fair(budget, table + admitted(&|sums| sums.all), used(&|sums| sums.of_host(account.host)))
-            && (!account.is_guest
-                || is_fair(budget / GUEST_BUDGET_DIVISOR, used(&|sums| sums.guests), used(&|sums| sums.of(account))));
+        let host = account.host;
+        let part = Part {
+            own: used(&|sums| sums.of_users.of(host).own + sums.of_guests.of(host).own),
+            of_network: used(&|sums| sums.of_users.of(host).of_network + sums.of_guests.of(host).of_network),
+        };
+        let mut fits = part.is_fair(budget, table + admitted(&|sums| sums.all));
+        if account.is_guest {
+            let part = Part {
+                own: used(&|sums| sums.of_guests.of(host).own),
+                of_network: used(&|sums| sums.of_guests.of(host).of_network),
+            };
+            fits &= part.is_fair(budget / GUEST_BUDGET_DIVISOR, used(&|sums| sums.guests));
+        }
         if fits {
             self.pending.add(account, bytes);
         }
@@ -143,7 +158,7 @@ impl Ledger {
 
     /// Hands the answered requests to the count that begins now. Returns the budget.
     pub(super) fn begin_count(&mut self, room: u64) -> u64 {
-        for (account, bytes) in std::mem::take(&mut self.recent).by_account {
+        for (account, bytes) in std::mem::take(&mut self.recent).accounts() {
             self.in_count.add(account, bytes);
         }
         self.budget(room)
@@ -154,14 +169,17 @@ impl Ledger {
     }
 
     pub(super) fn report(&self, room: u64) -> pb::ReportTableUseResponse {
-        let mut clients: Vec<_> = self.count.reported.by_account.iter().collect();
-        clients.sort_unstable_by_key(|(_, bytes)| std::cmp::Reverse(**bytes));
-        let used = |(account, bytes): (&Account, &u64)| pb::TableUse {
-            host: account.host.to_string(),
-            is_guest: account.is_guest,
-            bytes: *bytes,
-        };
-        let clients = clients.into_iter().take(REPORTED_MAX).map(used).collect();
+        let mut largest = self.count.reported.largest_first();
+        // A machine could otherwise hide its use from the other nodes behind many addresses.
+        let mut networks = Sums::default();
+        for (account, bytes) in largest.split_off(largest.len().min(REPORTED_MAX)) {
+            networks.add(Account { host: network(account.host), ..account }, bytes);
+        }
+        largest.extend(networks.largest_first().into_iter().take(REPORTED_MAX));
+        let clients = largest
+            .into_iter()
+            .map(|(account, bytes)| pb::TableUse { host: account.host.to_string(), is_guest: account.is_guest, bytes })
+            .collect();
         pb::ReportTableUseResponse { room_bytes: room, guest_bytes: self.count.reported.guests, clients }
     }
 

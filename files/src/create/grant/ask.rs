@@ -7,8 +7,9 @@ use lease::{
     Share as ShareMode, Subject,
 };
 use storage::Kind;
-use tenure_sdk::{CallError, Opened};
+use tenure_sdk::{CallError, Opened, PendingRequest};
 
+use crate::budget::{FullLine, Growth};
 use crate::caller::Caller;
 use crate::create::Wanted;
 use crate::create::resolve::Target;
@@ -64,12 +65,20 @@ pub(in crate::create) fn want_promises(service: &Arc<Service>, wanted: &Wanted, 
 
 /// Asks the table, and waits for the clients that are in the way.
 pub(in crate::create) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Result<Opened> {
-    let open = request(caller, share, wanted, target);
     caller.waiter.note_granted(None);
-    want_promises(&caller.service, wanted, target);
-    let opened = match wanted.posix.and_then(|posix| posix.lasting).zip(caller.waiter.wanted_delegation()) {
-        Some(((beside, _), delegation)) => Box::pin(ask_with_delegation(caller, open, beside, delegation)).await?,
-        None => caller.answer_to(caller.service.table.begin_open(open)).await?,
+    let mut line = FullLine::default();
+    let opened = loop {
+        let underway = caller.reserve_in_file(Growth::open(target.handle.key()), |_| true).await?;
+        let open = request(caller, share, wanted, target);
+        want_promises(&caller.service, wanted, target);
+        let pending = match wanted.posix.and_then(|posix| posix.lasting).zip(caller.waiter.wanted_delegation()) {
+            Some(((beside, _), delegation)) => Box::pin(ask_with_delegation(caller, open, beside, delegation)).await?,
+            None => caller.service.table.begin_open(open),
+        };
+        match caller.answer_to_growth(pending, underway).await {
+            Err(error) if FullLine::is_cause_of(&error) => line.wait(caller).await?,
+            answer => break answer?,
+        }
     };
     caller.waiter.note_granted(Some((opened.open, opened.index)));
     Ok(opened)
@@ -81,14 +90,14 @@ async fn ask_with_delegation(
     open: Open,
     beside: CreateGuid,
     (name, delegation): (CreateGuid, Delegation),
-) -> Result<Opened> {
+) -> Result<PendingRequest<Opened>> {
     let (file, command) = (open.file.clone(), NfsCommand::Delegate { session: caller.session, beside, name, delegation });
     let (opening, delegating) = caller.service.table.begin_delegated_open(open, &command)?;
     // The open succeeds without it. If the table's answer comes too late, the SDK returns the delegation.
     if let Ok(granted) = delegating.finish().await {
         caller.waiter.note_delegated(file, granted.open);
     }
-    caller.answer_to(opening).await
+    Ok(opening)
 }
 
 /// Asks the table whether a request was carried out already, before the file is looked at. None if it was not, or is no replay.

@@ -15,6 +15,7 @@ use crate::metadata::identity;
 use crate::metadata::stat::{Kind, Stat};
 use crate::mount::Cache;
 use crate::sys::{FileType, Statx};
+use crate::threads::CommonThread;
 use crate::volume::Volume;
 
 /// Threads that look up the entries of one listing, and the entries that are worth a thread.
@@ -36,7 +37,8 @@ impl Volume {
     pub fn side_by_side<E: Sync, T: Send>(&self, entries: &[E], look_at: impl Fn(&E) -> T + Sync) -> Vec<T> {
         let look_at = |part: &[E]| part.iter().map(&look_at).collect::<Vec<_>>();
         let threads = if self.mount().is_remote() { THREADS } else { 1 };
-        let mut parts = entries.chunks(entries.len().div_ceil(threads).max(ENTRIES_PER_THREAD_MIN));
+        let helpers: Vec<_> = (1..threads).map_while(|_| CommonThread::take()).collect();
+        let mut parts = entries.chunks(entries.len().div_ceil(1 + helpers.len()).max(ENTRIES_PER_THREAD_MIN));
         let first = parts.next().unwrap_or_default();
         thread::scope(|scope| {
             let others: Vec<_> =

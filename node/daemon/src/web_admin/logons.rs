@@ -20,6 +20,8 @@ const LOGON_LASTS: Duration = Duration::from_secs(8 * 3600);
 const LOGONS_MAX: usize = 256;
 /// A machine gets so many wrong passwords on each node, and then has to wait.
 const GUESSES_MAX: u32 = 10;
+/// The same for an IPv6 network, in which one machine can take any number of addresses.
+const GUESSES_PER_NETWORK_MAX: u32 = 50;
 const GUESSES_COUNT_FOR: Duration = Duration::from_secs(60);
 const GUESSERS_MAX: usize = 10_000;
 
@@ -32,8 +34,13 @@ impl Guesses {
     /// machine has to wait.
     fn admit(&self, host: IpAddr, now: Instant) -> bool {
         let mut all = self.0.lock();
-        all.retain(|_, (first, _)| now.duration_since(*first) < GUESSES_COUNT_FOR);
+        all.retain(|_, (first, count)| *count > 0 && now.duration_since(*first) < GUESSES_COUNT_FOR);
         if all.get(&host).map_or(all.len() >= GUESSERS_MAX, |(_, count)| *count >= GUESSES_MAX) {
+            return false;
+        }
+        let network = smb::network(host);
+        let neighbours = all.range(network..).take_while(|(other, _)| smb::network(**other) == network);
+        if neighbours.map(|(_, (_, count))| count).sum::<u32>() >= GUESSES_PER_NETWORK_MAX {
             return false;
         }
         all.entry(host).or_insert((now, 0)).1 += 1;
@@ -161,6 +168,16 @@ impl CatalogNode {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_ipv6_machine_spares_its_neighbours_and_gains_few_guesses_by_new_addresses() {
+        let guesses = Guesses::default();
+        let now = Instant::now();
+        let admit = |network: u16, machine: u16| guesses.admit([0xfd00, 0, 0, network, 0, 0, 0, machine].into(), now);
+        assert_eq!((0..100).filter(|_| admit(1, 1)).count(), 10);
+        assert_eq!((2..100).filter(|machine| admit(1, *machine)).count(), 40);
+        assert!(admit(2, 1));
+    }
 
     #[test]
     fn a_machine_that_guesses_waits_and_keeps_no_other_out() {

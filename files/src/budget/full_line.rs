@@ -1,0 +1,48 @@
+//! Keeps a request waiting in its node while the table has no room to park it on its file.
+//!
+//! Thousands of clients may open one file during one break, and one client can fill a file's line
+//! on purpose. Neither is a reason to refuse the next request.
+
+use std::time::Duration;
+
+use lease::{Limit, Rejection};
+use tokio::time::sleep;
+
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+/// Each retry costs a log entry, so the retries of one client keep this distance.
+const RETRY_GAP: Duration = Duration::from_millis(4);
+
+/// The backoff of one request.
+#[derive(Debug, Default)]
+pub(crate) struct FullLine {
+    pause: Duration,
+}
+
+impl FullLine {
+    pub(crate) fn is_cause_of(error: &Error) -> bool {
+        matches!(error, Error::Rejected(Rejection::LimitReached(Limit::ParkedOpensPerFile)))
+    }
+
+    /// Waits until the request may ask the table again. The client can cancel the wait.
+    #[tenure_boxed::boxed]
+    pub(crate) async fn wait(&mut self, caller: &mut Caller<'_>) -> Result<()> {
+        caller.waiter.note_parked();
+        caller.waiter.note_long_wait().map_err(|_| Error::Rejected(Rejection::LimitReached(Limit::ParkedPerClient)))?;
+        self.pause = (self.pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
+        let client = caller.client().cloned();
+        let cancel = caller.waiter.cancellation();
+        let pause = async {
+            sleep(self.pause).await;
+            if let Some(client) = client {
+                let _turn = client.retry_turn.lock().await;
+                sleep(RETRY_GAP).await;
+            }
+        };
+        cancel.run_until_cancelled(pause).await.ok_or(Error::Rejected(Rejection::Cancelled))?;
+        caller.check_client_stays()
+    }
+}
