@@ -7,6 +7,7 @@ import struct
 from harness import raw_nfs, raw_smb
 from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.host import equal, run
+from harness.options import OPTIONS
 from harness.raw import Refused, outcome
 from harness.raw_nfs import Nfs, opaque, operation, to, words
 from harness.raw_smb import MAY_READ, MAY_WRITE, Smb, create_request, durable_lease
@@ -28,8 +29,9 @@ def check_ipv6_machines_leave_room_for_their_neighbours_and_for_other_networks()
         for _ in range(count):
             client.open(str(next(names)), MAY_WRITE, raw_smb.NEW)
 
-    with Cluster(through=("prlimit", "--nofile=2048", "env", "TENURE_SMB_LISTEN=[::]:445")) as cluster:
-        cluster.form()
+    with Cluster(through=("prlimit", "--nofile=2048")) as cluster:
+        cluster.set_up(1, "init", "--cluster", "nas", "--smb", "[::]:445")
+        cluster.insist("user", "add", "bob")
         cluster.open_share("data", "permissions=windows")
         names = itertools.count()
         office = [machine("fd00::1")]
@@ -46,22 +48,25 @@ def check_ipv6_machines_leave_room_for_their_neighbours_and_for_other_networks()
 
 
 def check_a_machine_with_many_guids_leaves_opens_of_a_folder() -> None:
+    """With one round, the nodes keep a rule level that has a lower limit, which saves minutes."""
+    limit = OF_FILE if OPTIONS.rounds > 1 else 16_384
     with Cluster() as cluster:
-        cluster.form(2)
-        put(cluster.open_share("data", "permissions=windows") / "f")
+        cluster.configure([cluster.share] * 2, top="" if limit == OF_FILE else "rule_level = 13")
+        cluster.settle()
+        put(cluster.share / "f")
         greedy = []
         count = 0
         for node in cluster.nodes:
             with contextlib.suppress(Refused):
                 while True:
-                    greedy.append(Smb("bob", "data", cluster.host(node)))
-                    for _ in range(100):
+                    greedy.append(Smb("alice", "share", cluster.host(node)))
+                    for _ in range(50):
                         count += len(opened(greedy[-1], ""))
-        assert OF_FILE // 2 < count < OF_FILE * 7 // 8, count
+        assert limit // 2 < count < limit * 7 // 8, count
         for node in cluster.nodes:
-            alice = Smb("alice", "data", cluster.host(node), TRUSTED)
-            assert raw_smb.wide("f") in alice.listing(opened(alice, "")[0])
-        equal(Smb("bob", "data").get("f"), b"old")
+            other = Smb("alice", "share", cluster.host(node), TRUSTED)
+            assert raw_smb.wide("f") in other.listing(opened(other, "")[0])
+        equal(Smb("alice", "share").get("f"), b"old")
 
 
 def check_a_machine_leaves_locks_of_a_file_through_all_nodes_and_protocols() -> None:

@@ -10,12 +10,12 @@ from pathlib import Path
 from harness import raw_smb
 from harness.cluster import Cluster, put
 from harness.host import equal
+from harness.options import OPTIONS
 from harness.raw_smb import MAY_READ, MAY_WRITE, Smb, create_request, durable_lease
 
 from access.floods import MIB, lock_request, many, memory_cgroup
 from access.ways import TRUSTED
 
-ALONE = "15,000 clients keep the processors busy for minutes"
 OPEN_FILES = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 
 
@@ -84,8 +84,12 @@ def check_a_terminal_server_has_500_users_on_one_connection() -> None:
             assert raw_smb.wide("news") in server.receive()
 
 
-def check_15_000_clients_fit_on_three_nodes_and_then_on_two() -> None:
-    """The clients read 2,000 files between them, because one machine has too few descriptors."""
+def check_many_clients_fit_on_three_nodes_and_then_on_two() -> None:
+    """The clients read 2,000 files between them, because one machine has too few descriptors.
+
+    With one round, the site and the memory shrink by one factor, to suit an unoptimised build.
+    """
+    divisor = 1 if OPTIONS.rounds > 1 else 32
 
     def paths(number: int) -> list[str]:
         return [f"team{number % 100}/document{file}" for file in range(20)]
@@ -95,12 +99,12 @@ def check_15_000_clients_fit_on_three_nodes_and_then_on_two() -> None:
         files[number] = many(client, raw_smb.CREATE, [leased(path) for path in paths(number)])[0][128:144]
         return client
 
-    with site(3, 4096 * MIB) as (cluster, share):
+    with site(3, 4096 * MIB // divisor) as (cluster, share):
         for team in range(100):
             for path in paths(team):
                 put(share / path)
         files: dict[int, bytes] = {}
-        clients = [arrive(number, number % 3 + 1) for number in range(15_000)]
+        clients = [arrive(number, number % 3 + 1) for number in range(15_000 // divisor)]
         cluster.kill(3)
         # These clients open their files anew while the table still keeps their old opens, which
         # takes more memory than reconnecting them.

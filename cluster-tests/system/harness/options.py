@@ -62,7 +62,7 @@ def parser(description: str) -> argparse.ArgumentParser:
     flags.add_argument("--only", metavar="TEXT", help="run only the checks with this in their name")
     flags.add_argument("--jobs", type=int, metavar="N", help="run so many tests at once, in the order in which they are named; by default 1")
     flags.add_argument("--storage", type=words, metavar="KINDS", help="for tests that run on any: some of local (the default), fuse, gluster, ceph; history/trial also has ceph-kernel")
-    flags.add_argument("--rounds", type=int, metavar="N", help="how often each fault or figure is timed; from 20 on, failover has to reach its bars; from 2 on, smb/clients copies 1 GiB and domain/nfs runs all its steps")
+    flags.add_argument("--rounds", type=int, metavar="N", help="how often each fault or figure is timed; from 20 on, failover has to reach its bars; from 2 on, smb/clients copies 1 GiB, access/sizing and access/neighbours have their full size, and domain/nfs runs all its steps")
     flags.add_argument("--old", type=existing_file, metavar="PROGRAM", help="another build of tenure, to upgrade from or to compare with")
     flags.add_argument("--kernel", type=lambda text: Path(text).resolve(), metavar="FOLDER", help="the folder with the unpacked user-mode-linux that guests boot; by default target/linux-6.12. Write / for the installed one")
     flags.add_argument("--keep", action="store_true", help="keep the logs and the history of a test that passes too")
