@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::Deref;
 
+use identity::unix::UnixId;
 use identity::{Sid, Token};
 use ipnet::IpNet;
 use lease::ShareId;
@@ -209,6 +210,12 @@ pub(crate) fn names(list: &[Sid], token: &Token) -> bool {
     list.iter().any(|sid| token.is(sid.as_bytes()))
 }
 
+/// Like [`names`], for a list that takes rights away. A user whose ids are unknown could be any of
+/// its Unix accounts, and must not gain rights by an outage of the name service.
+fn may_name(list: &[Sid], token: &Token) -> bool {
+    names(list, token) || token.has_unknown_ids() && list.iter().any(|sid| UnixId::of(sid.as_bytes()).is_some())
+}
+
 impl ShareSpec {
     /// How its volume treats the host's permissions.
     pub fn host_view(&self) -> HostView {
@@ -237,7 +244,7 @@ impl ShareSpec {
     /// True if the lists let this user in.
     pub fn lists_admit(&self, token: &Token) -> bool {
         token.with_logon().all(|token| {
-            !names(&self.deny, token) && self.allow.as_ref().is_none_or(|allow| names(allow, token) || names(&self.read, token))
+            !may_name(&self.deny, token) && self.allow.as_ref().is_none_or(|allow| names(allow, token) || names(&self.read, token))
         })
     }
 
@@ -259,8 +266,8 @@ impl ShareSpec {
     /// True if this user may change nothing on the share.
     pub fn is_read_only_for(&self, token: &Token) -> bool {
         let is_listed = |token| {
-            names(&self.read, token)
-                || names(&self.deny_write, token)
+            may_name(&self.read, token)
+                || may_name(&self.deny_write, token)
                 || self.write.as_ref().is_some_and(|write| !names(write, token))
         };
         self.read_only || token.only_reads() || !self.lists_admit(token) || token.with_logon().any(is_listed)

@@ -87,4 +87,5 @@ def check_users_have_the_accounts_of_the_host() -> None:
         equal([user for user in STRANGERS for share in ("unix", "listed") if can_make(user, share, "strange")], [])
         cluster.do("share", "set", "listed", "allow=", "deny=Designers")
         equal([can_make(user, "listed", f"last{number}") for number, user in enumerate(("ann", "ben", STRANGERS[-1]))], [False, True, True])
+        assert not can_make("unknown", "listed", "unknown")
         use_nfs(cluster, own)

@@ -116,6 +116,12 @@ impl Token {
         self.member().map_or(&[], |(member, _)| &member.groups)
     }
 
+    /// True for a user of a Unix realm who has got no ids, as happens while sssd is stopped.
+    #[doc(hidden)]
+    pub fn has_unknown_ids(&self) -> bool {
+        self.uid.is_none() && self.member().is_some_and(|(member, _)| member.is_unknown_to_host)
+    }
+
     pub(crate) fn groups(&self) -> impl Iterator<Item = Sid> {
         self.groups.iter().map(|sid| Sid::from_bytes(sid))
     }

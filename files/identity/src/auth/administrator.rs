@@ -49,7 +49,14 @@ fn digest(hash: &[u8; 16]) -> String {
 
 /// True if this SID alone makes a user of the domain an administrator.
 fn confers_role(domain: &Domain, sid: &Sid) -> bool {
-    let member = Member { sid: sid.clone(), domain: String::new(), name: String::new(), groups: Vec::new(), host_ids: Vec::new() };
+    let member = Member {
+        sid: sid.clone(),
+        domain: String::new(),
+        name: String::new(),
+        groups: Vec::new(),
+        host_ids: Vec::new(),
+        is_unknown_to_host: false,
+    };
     domain.token(Arc::new(member)).is_administrator()
 }
 

@@ -97,6 +97,7 @@ impl Domain {
             spellings.insert(0, name.clone());
         }
         ticket.member.host_ids = ask_host(move || ids_of_principal(&name, &spellings)).await?;
+        ticket.member.is_unknown_to_host = ticket.member.host_ids.is_empty() && ticket.member.groups.is_empty();
         Ok(())
     }
 

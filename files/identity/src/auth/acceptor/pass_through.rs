@@ -131,7 +131,7 @@ impl Acceptor {
             return Err(AuthError::LogonFailure);
         };
         let client = ntlm.admit(message, Identity::User(sid.to_string()), key).map_err(|error| self.refuse_ntlm(error))?;
-        let member = Member { sid, domain, name: user, groups, host_ids: Vec::new() };
+        let member = Member { sid, domain, name: user, groups, host_ids: Vec::new(), is_unknown_to_host: false };
         self.domain.iter().for_each(|domain| domain.remember_user(&member, false));
         self.checked = Some(member);
         Ok(client)

@@ -27,6 +27,8 @@ pub(crate) struct Member {
     pub(crate) groups: Vec<Sid>,
     /// The uid and then the gids that the host gives a user of a Unix realm.
     pub(crate) host_ids: Vec<UnixId>,
+    /// The user has no groups in the ticket, and the host was asked for ids in vain.
+    pub(crate) is_unknown_to_host: bool,
 }
 
 /// None unless the PAC is whole and signed with the key of its ticket. A KDC outside of Active Directory knows no SIDs, so one is made of the principal.
@@ -58,6 +60,7 @@ pub(super) fn read(pac: &[u8], key: &Key, principal: &str) -> Option<Member> {
         name: name.to_owned(),
         groups: Vec::new(),
         host_ids: Vec::new(),
+        is_unknown_to_host: false,
     })
 }
 
@@ -106,5 +109,5 @@ fn logon_info<'a>(info: &mut Reader<'a>, is_of_pac: bool) -> Option<(Member, u32
     }
     // The groups of BUILTIN are each server's own.
     groups.retain(|group| !group.to_string().starts_with("S-1-5-32-"));
-    Some((Member { sid, domain, name, groups, host_ids: Vec::new() }, flags, key))
+    Some((Member { sid, domain, name, groups, host_ids: Vec::new(), is_unknown_to_host: false }, flags, key))
 }
