@@ -121,7 +121,7 @@ pub trait Waiter: Debug + Send + Sync {
     /// no folder since. A program that saves does so before it deletes the old version. One that
     /// deletes a tree has to list it first.
     #[doc(hidden)]
-    fn is_saving_beside(&self, _path: &storage::SmbPath) -> bool {
+    fn is_saving_beside(&self, _path: &SmbPath) -> bool {
         false
     }
 
