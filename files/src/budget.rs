@@ -3,10 +3,10 @@
 //! A budget is one for the whole process, as its limit is. A client is one IP address.
 
 mod descriptors;
-mod full_line;
 mod kept;
 mod listings;
 mod memory;
+mod parking_backoff;
 mod parts;
 mod queues;
 mod readers;
@@ -25,7 +25,6 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 pub use self::descriptors::{Descriptors, OF_CONNECTION, descriptor_refusals};
 pub(crate) use self::descriptors::{OF_CREATE, OF_SHARE, note_refusal};
-pub(crate) use self::full_line::FullLine;
 #[doc(hidden)]
 pub use self::kept::{Charged, Kept, OverBudget, budget_refusals, state_in_use};
 pub(crate) use self::listings::ListingTurn;
@@ -33,6 +32,7 @@ use self::listings::Listings;
 pub use self::memory::{Memory, MemoryAccount, memory_in_use, memory_waits};
 #[doc(hidden)]
 pub use self::memory::{cache_bytes, memory_limit};
+pub(crate) use self::parking_backoff::ParkingBackoff;
 pub use self::parts::host;
 #[doc(hidden)]
 pub use self::parts::{Part, Parts, network};
@@ -101,7 +101,7 @@ pub struct Client {
     /// Only the first of the client's waiting requests checks a budget. Requests wait only for the
     /// first five budgets.
     turns: [tokio::sync::Mutex<()>; 5],
-    /// Paces the requests that have found a [`FullLine`].
+    /// Paces the requests that have found a [`ParkingBackoff`].
     retry_turn: tokio::sync::Mutex<()>,
     pub(crate) searches: Searches,
     pub(crate) listings: Listings,

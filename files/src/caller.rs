@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::audit::Audited;
-use crate::budget::{self, Account, Charged, Client, Descriptors, FullLine, Growth, Kept, ListingTurn, TableReservation};
+use crate::budget::{self, Account, Charged, Client, Descriptors, Growth, Kept, ListingTurn, ParkingBackoff, TableReservation};
 use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::rules::{Origin, Protocol};
@@ -117,9 +117,9 @@ pub trait Waiter: Debug + Send + Sync {
         crate::LinkView::default()
     }
 
-    /// True if the client has made a file in the folder of this path through a link, and has listed
-    /// no folder since. A program that saves does so before it deletes the old version. One that
-    /// deletes a tree has to list it first.
+    /// True if the client has made a file in this path's folder through a link, and has listed no
+    /// folder since. That tells saving from deleting a tree: a program that saves makes the new
+    /// file before it deletes the old one, while a tree's deletion begins with a listing.
     #[doc(hidden)]
     fn is_saving_beside(&self, _path: &SmbPath) -> bool {
         false
@@ -284,8 +284,9 @@ impl Caller<'_> {
         }
     }
 
-    /// Fails if the client has its part of a file's opens or locks, and `adds` finds that the request
-    /// would add to them. Pass the result to [`answer_to_growth`](Caller::answer_to_growth).
+    /// Fails if the client has used up its part of a file's opens or locks, unless `adds` finds
+    /// that the request adds none. Pass the permit to
+    /// [`answer_releasing_permit`](Caller::answer_releasing_permit).
     pub(crate) async fn reserve_in_file(
         &self,
         growth: Growth,
@@ -395,16 +396,16 @@ impl Caller<'_> {
 
     /// Waits for the table's answer. The client may cancel the request.
     pub(crate) async fn answer_to<T>(&mut self, pending: PendingRequest<T>) -> Result<T> {
-        self.answer_to_growth(pending, None).await
+        self.answer_releasing_permit(pending, None).await
     }
 
     /// Asks the table and waits for its answer, also if the file's line is full at first.
-    pub(crate) async fn ask_in_turn<T>(&mut self, begin: impl Fn(&Service) -> PendingRequest<T>) -> Result<T> {
-        let mut line = FullLine::default();
+    pub(crate) async fn ask_with_backoff<T>(&mut self, begin: impl Fn(&Service) -> PendingRequest<T>) -> Result<T> {
+        let mut line = ParkingBackoff::default();
         loop {
             let pending = begin(&self.service);
             match self.answer_to(pending).await {
-                Err(error) if FullLine::is_cause_of(&error) => {}
+                Err(error) if ParkingBackoff::is_cause_of(&error) => {}
                 answer => return answer,
             }
             line.wait(self).await?;
@@ -412,7 +413,7 @@ impl Caller<'_> {
     }
 
     /// Waits for the table's answer, and keeps `underway` until the table has the request.
-    pub(crate) async fn answer_to_growth<T>(
+    pub(crate) async fn answer_releasing_permit<T>(
         &mut self,
         mut pending: PendingRequest<T>,
         underway: Option<OwnedSemaphorePermit>,

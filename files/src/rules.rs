@@ -212,7 +212,7 @@ pub(crate) fn names(list: &[Sid], token: &Token) -> bool {
 
 /// Like [`names`], for a list that takes rights away. A user whose ids are unknown could be any of
 /// its Unix accounts, and must not gain rights by an outage of the name service.
-fn may_name(list: &[Sid], token: &Token) -> bool {
+fn could_include_user(list: &[Sid], token: &Token) -> bool {
     names(list, token) || token.has_unknown_ids() && list.iter().any(|sid| UnixId::of(sid.as_bytes()).is_some())
 }
 
@@ -244,7 +244,8 @@ impl ShareSpec {
     /// True if the lists let this user in.
     pub fn lists_admit(&self, token: &Token) -> bool {
         token.with_logon().all(|token| {
-            !may_name(&self.deny, token) && self.allow.as_ref().is_none_or(|allow| names(allow, token) || names(&self.read, token))
+            !could_include_user(&self.deny, token)
+                && self.allow.as_ref().is_none_or(|allow| names(allow, token) || names(&self.read, token))
         })
     }
 
@@ -266,8 +267,8 @@ impl ShareSpec {
     /// True if this user may change nothing on the share.
     pub fn is_read_only_for(&self, token: &Token) -> bool {
         let is_listed = |token| {
-            may_name(&self.read, token)
-                || may_name(&self.deny_write, token)
+            could_include_user(&self.read, token)
+                || could_include_user(&self.deny_write, token)
                 || self.write.as_ref().is_some_and(|write| !names(write, token))
         };
         self.read_only || token.only_reads() || !self.lists_admit(token) || token.with_logon().any(is_listed)

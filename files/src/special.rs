@@ -145,7 +145,8 @@ impl Share {
         })
     }
 
-    /// Looks at the target of a link, if the view depends on that and the share has it.
+    /// The attributes of a link's target, and the user's rights to it. None if the client's view
+    /// does not need them, or if the target is not in the share.
     fn look_at_target(self: &Arc<Self>, token: &Token, special: &Special, view: LinkView) -> Result<Option<LinkTarget>> {
         if special.kind != SpecialKind::Symlink || view.folder_links != FolderLinks::ByTarget {
             return Ok(None);

@@ -153,3 +153,6 @@ pub const LARGE_ATTRIBUTES_SINCE: u32 = 27;
 /// From this rule level on every node knows a share's key `nfs_snapshots`.
 #[doc(hidden)]
 pub const NFS_SNAPSHOTS_KEY_SINCE: u32 = 27;
+/// From this rule level on every node reconnects an open whose path has a symbolic link.
+#[doc(hidden)]
+pub const FOLLOWED_LINKS_SINCE: u32 = 27;

@@ -21,7 +21,8 @@ use crate::onc::{self, AuthError, HEAD_BYTES, RPCSEC_GSS};
 use crate::xdr::{Reader, Writer};
 
 /// Kerberos' object identifier for SECINFO. A Mac knows it only with the tag and length of DER, and
-/// Linux only without them. The Mac's form comes first, since a Mac skips no padding of the other.
+/// Linux only without them. The Mac's form comes first, because a Mac does not skip the padding
+/// after Linux' form, and so misreads what follows.
 pub(crate) const KERBEROS_OIDS: [&[u8]; 2] = [&KERBEROS_DER, KERBEROS_DER.split_at(2).1];
 const KERBEROS_DER: [u8; 11] = [6, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 1, 2, 2];
 /// The values of rpc_gss_service_t.

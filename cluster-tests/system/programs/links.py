@@ -130,6 +130,7 @@ def only_windows_deletes_behind_a_link(cluster: Cluster) -> None:
     desktop = windows(cluster, 2, "deleting")
     equal(library.change_name("best/all/one"), "STOPPED_ON_SYMLINK")
     equal(library.change_name("best/all/one", "moved"), "ACCESS_DENIED")
+    equal(outcome(partial(desktop.open, "best/one", MAY_DELETE | MAY_READ, options=smb.DELETE_ON_CLOSE)), "STOPPED_ON_SYMLINK")
     for client, path in ((library, "best/all/one"), (library, "best/one"), (desktop, "best/one")):
         with client.opened(path, MAY_DELETE | MAY_READ) as file:
             equal(outcome(client.set, file, smb.DISPOSITION, b"\1"), "ACCESS_DENIED")
@@ -179,6 +180,14 @@ def no_link_leads_out_or_past_a_right(cluster: Cluster) -> None:
     equal(outcome(Smb("carol", "inner", cluster.host(1)).get, "one"), "STOPPED_ON_SYMLINK")
 
 
+def a_vetoed_link_goes_with_its_folder(cluster: Cluster) -> None:
+    host = with_films(cluster, "vetoed", "veto=all", "delete_vetoed=true")
+    has(cluster.smbclient("vetoed", "rmdir best"), "NOT_EMPTY")
+    cluster.smbclient("vetoed", "deltree best")
+    assert not (host / "best").exists()
+    equal(os.listdir(host / "films"), ["one"])
+
+
 def a_link_in_a_snapshot_leads_to_the_old_file(cluster: Cluster) -> None:
     copies = put(cluster.root / "copies", None)
     host = with_films(cluster, "versions", f"snapshots={copies}")
@@ -218,6 +227,7 @@ def check_links() -> None:
         newer_clients_make_special_files,
         only_windows_deletes_behind_a_link,
         no_link_leads_out_or_past_a_right,
+        a_vetoed_link_goes_with_its_folder,
         a_link_in_a_snapshot_leads_to_the_old_file,
         an_open_outlasts_its_link_and_its_node,
     )

@@ -119,7 +119,7 @@ impl Token {
     /// True for a user of a Unix realm who has got no ids, as happens while sssd is stopped.
     #[doc(hidden)]
     pub fn has_unknown_ids(&self) -> bool {
-        self.uid.is_none() && self.member().is_some_and(|(member, _)| member.is_unknown_to_host)
+        self.member().is_some_and(|(member, _)| member.is_unknown_to_host)
     }
 
     pub(crate) fn groups(&self) -> impl Iterator<Item = Sid> {

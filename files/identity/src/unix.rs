@@ -61,7 +61,7 @@ pub fn ids_on_host(name: &str) -> nix::Result<Option<Vec<UnixId>>> {
     found(User::from_name(name))?.map(ids_of).transpose()
 }
 
-/// The same ids for a user who was looked up already. It blocks.
+/// Like [`ids_on_host`], for a user who was looked up already. It blocks.
 pub(crate) fn ids_of(user: User) -> nix::Result<Vec<UnixId>> {
     let groups = getgrouplist(&CString::new(user.name).map_err(|_| nix::Error::EINVAL)?, user.gid)?;
     let groups = [user.gid].into_iter().chain(groups).map(|gid| UnixId::Group(gid.as_raw()));

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 
-/// The clients of one network may together hold this multiple of what stays free. That is more than
-/// greedy clients can take, so their neighbours still find room.
+/// The clients of one network may together hold this multiple of the free room. A few greedy
+/// clients reach their own limits before that, so their neighbours still find room.
 const NETWORK_TO_FREE_MAX: u64 = 10;
 
 /// The address by which the node tells clients apart. A mapped IPv4 address counts as the plain one.
@@ -15,7 +15,7 @@ pub fn host(address: IpAddr) -> IpAddr {
     address.to_canonical()
 }
 
-/// The first of the addresses that one machine could take: those of an IPv6 /64, or one of IPv4.
+/// The address that stands for a client's network: the prefix of its IPv6 /64, or its IPv4 address.
 pub fn network(address: IpAddr) -> IpAddr {
     match host(address) {
         IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),

@@ -10,6 +10,7 @@ use super::Wanted;
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::open::Open;
+use crate::service::Service;
 use crate::share::{Cost, Share};
 use crate::special::{LastName, LinkFollower};
 use crate::terms::{CreateDisposition, CreateOptions, FileError};
@@ -20,10 +21,25 @@ const NAMED_BY_LINK: CreateOptions = CreateOptions::from_bits_retain(lease::OPTI
 /// An open has one of these options if its client knows it by a path with a link.
 pub(super) const THROUGH_LINK: CreateOptions = BEHIND_LINK.union(NAMED_BY_LINK);
 
+impl Service {
+    /// True once nodes may follow links for clients. An older node could not reconnect such an open.
+    #[doc(hidden)]
+    pub fn follows_links(&self) -> bool {
+        self.near.as_ref().is_some_and(|near| near.rule_level() >= lease::FOLLOWED_LINKS_SINCE)
+    }
+}
+
+impl Wanted {
+    /// True if [`Share::follow_links`] has replaced a link on the path.
+    #[doc(hidden)]
+    pub fn is_through_link(&self) -> bool {
+        self.options.intersects(THROUGH_LINK)
+    }
+}
+
 impl Share {
-    /// The same request with the links on its path resolved. None if the path has no link, or if
-    /// the client has to follow the link itself. A previous `version` is named by its second since
-    /// 1970.
+    /// The same request with the links on its path resolved. None if the client has to follow a link
+    /// itself. `version` is the time of a snapshot, in seconds since 1970.
     #[doc(hidden)]
     #[boxed]
     pub async fn follow_links(
@@ -53,6 +69,9 @@ impl Share {
             share.resolve_links(&token, &path, last)
         };
         let Some(resolved) = caller.run_opening(self, Cost::Long, resolve).await?.0 else { return Ok(None) };
+        if !resolved.has_links {
+            return Ok(Some(wanted));
+        }
         let mark = if resolved.is_named_by_link { NAMED_BY_LINK } else { BEHIND_LINK };
         let deletes_existing = wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) && !is_new && !is_of_stream;
         if deletes_existing && forbids_deletion(caller, mark, &resolved.path) {
@@ -71,15 +90,15 @@ impl Share {
         let token = Arc::clone(&caller.token);
         let path = path.seen_from(&self.view.top).ok_or(FileError::PathNotFound)?;
         let resolved = caller.run_opening(self, Cost::Long, move || share.resolve_links(&token, &path, LastName::Keep)).await?.0;
-        Ok(resolved.map(|resolved| self.in_volume(resolved.path)))
+        Ok(resolved.filter(|resolved| resolved.has_links).map(|resolved| self.in_volume(resolved.path)))
     }
 }
 
 /// True if an open through a link must not delete the file at this real path.
 fn forbids_deletion(caller: &Caller<'_>, options: CreateOptions, path: &SmbPath) -> bool {
-    let may_delete_a_tree =
+    let could_be_deleting_tree =
         caller.waiter.link_view().follower == LinkFollower::NodeExceptToDelete && !caller.waiter.is_saving_beside(path);
-    options.contains(NAMED_BY_LINK) || may_delete_a_tree
+    options.contains(NAMED_BY_LINK) || could_be_deleting_tree
 }
 
 impl Open {
@@ -89,7 +108,8 @@ impl Open {
         self.options.intersects(THROUGH_LINK)
     }
 
-    /// Fails if the client has reached the file through a link, and may not mean to delete it.
+    /// Fails if the deletion would hit a link's target, although the client probably means only the
+    /// link or the tree that contains the link.
     pub(crate) fn check_deletion_through_link(&self, caller: &Caller<'_>) -> Result<()> {
         if self.is_through_link() && !self.is_stream() && forbids_deletion(caller, self.options, &self.path()) {
             return Err(FileError::AccessDenied.into());

@@ -46,9 +46,8 @@ impl Wanted {
             CHANGES_OF_LINUX.contains(self.desired) && !self.options.contains(CreateOptions::DIRECTORY_FILE)
         } else {
             // Libraries delete and rename a link as they do a file or a folder.
-            let changes_name =
-                self.options.contains(CreateOptions::DELETE_ON_CLOSE) || self.desired.contains(AccessMask::DELETE) && !uses_data;
-            changes_name && self.path.stream_name().is_none()
+            let changes_name = self.options.contains(CreateOptions::DELETE_ON_CLOSE) || self.desired.contains(AccessMask::DELETE);
+            changes_name && !uses_data && self.path.stream_name().is_none()
         };
         self.options.contains(CreateOptions::OPEN_REPARSE_POINT) || is_implied && self.disposition == CreateDisposition::Open
     }

@@ -9,7 +9,7 @@ use storage::{ChangedFolders, Permit};
 use tenure_sdk::StandingIntent;
 
 use super::{By, unheld};
-use crate::budget::FullLine;
+use crate::budget::ParkingBackoff;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::repeats::NameEvent;
@@ -109,12 +109,12 @@ impl Share {
             let file = intent.file.clone();
             let intent = Arc::new(intent.with_key(caller.waiter.request_key()));
             caller.waiter.note_key_sent();
-            let mut line = FullLine::default();
+            let mut line = ParkingBackoff::default();
             let request = loop {
                 let pending = service.table.begin_intent(Arc::clone(&intent))?;
                 let request = pending.request();
                 match caller.answer_to(pending).await {
-                    Err(error) if FullLine::is_cause_of(&error) => line.wait(caller).await?,
+                    Err(error) if ParkingBackoff::is_cause_of(&error) => line.wait(caller).await?,
                     answer => break answer.and(Ok(request))?,
                 }
             };

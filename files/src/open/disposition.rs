@@ -76,7 +76,7 @@ impl Open {
             let empty =
                 handle.kind() == Kind::File || handle.is_empty()? || super::hidden::clear_vetoed(&share, &token, handle, false)?;
             if !empty {
-                // The client's answer does not depend on the log.
+                // This only writes a hint to the log, so its failure must not change the answer.
                 handle.log_if_looks_empty(sees_specials).ok();
             }
             Ok((stat, empty, handle.path().is_root() && handle.stream_name().is_none()))

@@ -45,22 +45,23 @@ pub(super) fn is_listed(share: &Share, token: &Token, folder: &Handle, name: &st
 /// True if a folder has no entry but vetoed files that go with it. With `really` it deletes those.
 pub(crate) fn clear_vetoed(share: &Share, token: &Token, folder: &Handle, really: bool) -> storage::Result<bool> {
     let (config, mut listing, mut paths) = (share.config(), Listing::new(Pattern::parse("*")?), Vec::new());
+    listing.show_specials(config.unix_files);
     while let Some(entry) = listing.next_entry(folder)?.filter(|_| !config.veto.is_empty()) {
         // Samba's resource forks stay behind when a client deletes their files.
-        let name = on_host(share, folder, &entry.name)?;
+        let name = listing.last_name().map(Name::host_text).unwrap_or_default();
         let goes = entry.stat.kind == Kind::File && share.vetoes(&name) && (config.delete_vetoed || name.starts_with("._"));
         match &*entry.name {
             "." | ".." => {}
-            name if goes => paths.push(SmbPath::parse(name)?),
+            name if goes => paths.push((SmbPath::parse(name)?, crate::reparse_tag(&entry.stat).is_some())),
             _ => return Ok(false),
         }
     }
     let actor = share.actor(token)?;
-    for path in &paths {
+    for (path, is_link) in &paths {
         let path = &path.clone().below(folder.path().names());
-        share
-            .volume
-            .remove_entry(path, false, really, |above, owner| actor.as_ref().is_none_or(|actor| actor.may_unlink(above, owner)))?;
+        share.volume.remove_entry(path, *is_link, really, |above, owner| {
+            actor.as_ref().is_none_or(|actor| actor.may_unlink(above, owner))
+        })?;
     }
     Ok(!paths.is_empty())
 }

@@ -7,7 +7,7 @@ use lease::{ByteRange, LOCK_BYTES, Lock, LockSequence, RangeLock, Unlock};
 use tenure_boxed::boxed;
 
 use super::Open;
-use crate::budget::{FullLine, Growth};
+use crate::budget::{Growth, ParkingBackoff};
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::terms::{AccessMask, Kind};
@@ -37,11 +37,11 @@ impl Open {
         // A host that has not given the data its place yet, or needs none for it, says less than there is.
         let lock =
             Lock { session: caller.session, open: self.id, locks, wait, sequence, allocation: stat.allocated.max(stat.size) };
-        let mut line = FullLine::default();
+        let mut line = ParkingBackoff::default();
         loop {
             let underway = caller.reserve_in_file(Growth::locks(self.key.clone(), count), is_new.clone()).await?;
-            match caller.answer_to_growth(caller.service.table.begin_lock(&lock), underway).await {
-                Err(error) if FullLine::is_cause_of(&error) => line.wait(caller).await?,
+            match caller.answer_releasing_permit(caller.service.table.begin_lock(&lock), underway).await {
+                Err(error) if ParkingBackoff::is_cause_of(&error) => line.wait(caller).await?,
                 answer => return answer,
             }
         }

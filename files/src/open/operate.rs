@@ -63,11 +63,11 @@ impl Open {
         }
         if self.is_foreign {
             let access = ForeignAccess { file: self.key.clone(), parent: Some(self.handle.parent()), operation: operation.clone() };
-            return caller.ask_in_turn(|service| service.table.begin_foreign_access(&access)).await.map(|()| asked);
+            return caller.ask_with_backoff(|service| service.table.begin_foreign_access(&access)).await.map(|()| asked);
         }
         let id = caller.service.known(caller.session, self).await?;
         let session = caller.session;
-        caller.ask_in_turn(|service| service.table.begin_operation(session, id, operation)).await?;
+        caller.ask_with_backoff(|service| service.table.begin_operation(session, id, operation)).await?;
         Ok(asked)
     }
 

@@ -243,7 +243,7 @@ fn may_put(
         }
         share.check_unlink(token, &target)?;
         if (file.kind(), target.kind()) == (Kind::Directory, Kind::Directory) && !target.is_empty()? {
-            // The client's answer does not depend on the log.
+            // This only writes a hint to the log, so its failure must not change the answer.
             target.log_if_looks_empty(share.shows_specials(false)).ok();
             return Err(NotEmpty);
         }

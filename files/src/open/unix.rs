@@ -21,7 +21,7 @@ impl Open {
         self.options.contains(POSIX_EXTENSIONS)
     }
 
-    /// True if the open's file counts as sparse without the mark, as each file does in POSIX.
+    /// True if the file counts as sparse even without the attribute SPARSE, as in POSIX.
     pub(super) fn is_always_sparse(&self) -> bool {
         self.is_posix || self.has_posix_extensions()
     }

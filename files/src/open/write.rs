@@ -16,8 +16,9 @@ use crate::terms::AccessMask;
 /// The most bytes that a file can have, as on NTFS with clusters of 64 KiB. A virtual disk of
 /// 64 TiB fits, together with its own tables. The file system may allow less.
 pub const FILE_BYTES_MAX: u64 = (1 << 48) - (64 << 10);
-/// The limit of NTFS with clusters of 4 KiB. A volume below that size refuses a larger file as
-/// invalid, and is full for a file of just that size, unless the file is sparse (smb2.rw.invalid).
+/// The largest file of NTFS with clusters of 4 KiB. On a smaller volume, a file of exactly this
+/// size gets DISK_FULL, and a larger one INVALID_PARAMETER (smb2.rw.invalid). Sparse files are
+/// exempt.
 const SMALL_VOLUME_FILE_BYTES_MAX: u64 = (1 << 44) - (64 << 10);
 
 /// Where a write goes.

@@ -150,7 +150,8 @@ impl Inode {
             ..lease::Open::default()
         };
         let underway = caller.reserve_in_file(Growth::open(self.key()), |_| true).await?;
-        let opened = caller.answer_to_growth(caller.service.table.begin_open(open.lasting(name, lease_time)), underway).await?;
+        let opened =
+            caller.answer_releasing_permit(caller.service.table.begin_open(open.lasting(name, lease_time)), underway).await?;
         self.resume(opened.open, request.access).inspect(|open| caller.hold(open))
     }
 }

@@ -98,7 +98,7 @@ impl Inode {
         let (name, allocation) = (self.handle()?.table_path(), stat.allocated.max(stat.size));
         let lock = NfsLock { file: self.key(), name, owner, lock, wait, reclaim: false, allocation };
         let underway = caller.reserve_in_file(Growth::locks(self.key(), 2), adds).await?;
-        caller.answer_to_growth(caller.service.table.begin_nfs_lock(&lock), underway).await
+        caller.answer_releasing_permit(caller.service.table.begin_nfs_lock(&lock), underway).await
     }
 
     /// Has SMB clients send the locks that they cache of this file.

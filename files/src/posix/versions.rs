@@ -262,7 +262,11 @@ impl Inode {
                 list.service.version_paths.awaiting.note(folder.key());
                 Ok(None)
             }
-            list => Ok(Some(list?.inode())),
+            Ok(list) => {
+                list.service.version_paths.awaiting.forget(&folder.key());
+                Ok(Some(list.inode()))
+            }
+            Err(error) => Err(error.into()),
         };
         Box::pin(self.run(caller, Cost::Long, find)).await
     }

@@ -35,6 +35,8 @@ pub(crate) enum LastName {
 pub(crate) struct Resolved {
     /// The path from the top of the share.
     pub(crate) path: SmbPath,
+    /// The client's path had at least one link.
+    pub(crate) has_links: bool,
     /// The last name of the client's path was a link too.
     pub(crate) is_named_by_link: bool,
 }
@@ -56,8 +58,8 @@ struct Walk<'a> {
 }
 
 impl Share {
-    /// Resolves the links on a path from the top of the share. None if the path has no link to
-    /// follow, leaves the share, or loops. It blocks.
+    /// Resolves the links on a path from the top of the share. None if the path leaves the share,
+    /// or loops. It blocks.
     pub(crate) fn resolve_links(self: &Arc<Self>, token: &Token, path: &SmbPath, last: LastName) -> Result<Option<Resolved>> {
         let steps = path.names().iter().cloned().map(Step::Enter).collect();
         let mut walk = Walk { share: self, names: Vec::new(), steps };
@@ -77,7 +79,7 @@ impl Share {
                     break;
                 }
             } else if walk.steps.is_empty() {
-                return Ok((links > 0).then(|| Resolved { path: path.clone().with_names(walk.names), is_named_by_link }));
+                return Ok(Some(Resolved { path: path.clone().with_names(walk.names), has_links: links > 0, is_named_by_link }));
             } else {
                 // The next step is `..`, which only a folder has.
                 self.check_passing(token, &walk.position()?)?;
@@ -102,7 +104,7 @@ impl Share {
             // A listing can have thousands of links, and most name their target directly.
             if walk.steps.is_empty() {
                 match walk.open() {
-                    // The storage fails so at a further link.
+                    // These errors can mean a further link, so resolve the whole path.
                     Err(Error::File(AccessDenied | PathNotFound)) => {}
                     opened => return opened,
                 }
@@ -122,7 +124,8 @@ impl<'a> Walk<'a> {
         Walk { share, names: path.names().to_vec(), steps: VecDeque::new() }
     }
 
-    /// The present position as a path of the volume. A snapshot of a subfolder lacks all others.
+    /// The present position as a path of the volume. Fails in a snapshot of a subfolder if the
+    /// position is outside that subfolder.
     fn position(&self) -> Result<SmbPath> {
         let live = self.share.live().in_volume(SmbPath::default().below(&self.names));
         match &self.share.view.version {
@@ -203,7 +206,8 @@ impl<'a> Walk<'a> {
         while let Some(step) = self.steps.pop_front() {
             match step {
                 Step::Enter(name) => here.push(OsStr::from_bytes(name.host_bytes())),
-                // Any other folder could be a link, whose `..` the text does not tell.
+                // Only the folders on the real path of the share are known not to be links. For any
+                // other, the text does not tell where `..` leads.
                 Step::Up if real_top.starts_with(&here) => _ = here.pop(),
                 Step::Up => break,
             }

@@ -223,8 +223,9 @@ impl Mount {
         self.punches.get() != Some(&false) && self.caches().data == Cache::Daemon
     }
 
-    /// True if that is so now, or can become so while a file is open. A mount of an unknown kind
-    /// counts as caching everything whenever a new node has yet to be probed.
+    /// True if a refresh needs a descriptor that may write, now or later while the file is open. A
+    /// mount of an unknown kind can come to need one: it counts as caching everything whenever a
+    /// new node has yet to be probed.
     pub(super) fn may_refresh_by_writing(&self) -> bool {
         let is_of_unknown_kind = self.remote && !self.coherent && !self.is_of_ceph();
         self.refreshes_by_writing() || is_of_unknown_kind && self.punches.get() != Some(&false)

@@ -17,7 +17,7 @@ const MIB: u64 = 1 << 20;
 const USED_MIN: u64 = 128 * MIB;
 const DATA_MIN: u64 = 192 * MIB;
 const ADDRESS_SPACE_MIN: u64 = 1024 * MIB;
-/// The shares get one common thread for so much of the memory limit, and of a ulimit.
+/// The bytes that each common thread of the shares needs: of the memory limit, and of a ulimit.
 const USED_PER_THREAD: u64 = 2 * MIB;
 const RESERVED_PER_THREAD: u64 = 16 * MIB;
 /// The runtime gets one worker for so much of a ulimit.

@@ -92,7 +92,13 @@ impl Turns {
     }
 
     /// Waits until a logon of this client to this domain may go on.
-    pub async fn take(self: &Arc<Self>, client: Option<IpAddr>, network: Option<IpAddr>, domain: ForeignDomain) -> Turn {
+    pub async fn take(self: &Arc<Self>, client: Option<IpAddr>, domain: ForeignDomain) -> Turn {
+        self.take_in_network(client, client, domain).await
+    }
+
+    /// Like [`take`](Turns::take), for a client that shares its `network` with others.
+    #[doc(hidden)]
+    pub async fn take_in_network(self: &Arc<Self>, client: Option<IpAddr>, network: Option<IpAddr>, domain: ForeignDomain) -> Turn {
         let mut turn = Turn { turns: Arc::clone(self), entered: Vec::new(), places: Vec::new() };
         turn.enter(QueueKey::ClientAndDomain(client, domain.clone())).await;
         if domain.is_some() {
@@ -146,7 +152,7 @@ mod tests {
     }
 
     fn at_once(turns: &Arc<Turns>, number: u8, domain: Option<&str>) -> Option<Turn> {
-        turns.take(Some(client(number)), Some(client(number)), domain.map(str::to_owned)).now_or_never()
+        turns.take(Some(client(number)), domain.map(str::to_owned)).now_or_never()
     }
 
     #[test]
@@ -172,8 +178,7 @@ mod tests {
     fn a_new_client_goes_before_the_backlog_of_others() {
         let turns = Arc::default();
         let mut running: Vec<Turn> = (0..16).filter_map(|number| at_once(&turns, number % 2, None)).collect();
-        let [mut backlog, mut newcomer] =
-            [1, 2].map(|number| Box::pin(turns.take(Some(client(number)), Some(client(number)), None)));
+        let [mut backlog, mut newcomer] = [1, 2].map(|number| Box::pin(turns.take(Some(client(number)), None)));
         assert!(backlog.as_mut().now_or_never().is_none() && newcomer.as_mut().now_or_never().is_none());
         running.pop();
         assert!(backlog.as_mut().now_or_never().is_none() && newcomer.now_or_never().is_some());

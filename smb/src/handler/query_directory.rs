@@ -21,7 +21,8 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         return Err(NtStatus::INVALID_INFO_CLASS);
     }
     open.check_listing().map_err(status)?;
-    // A pattern without wildcards only looks one name up.
+    // A listing may begin the deletion of a tree, so it ends the right to delete behind a link. A
+    // pattern without wildcards is only a lookup, and does not count.
     if Name::file(&request.pattern).is_err() {
         context.tree()?.saving.end();
     }

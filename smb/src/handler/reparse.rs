@@ -30,6 +30,7 @@ pub(super) fn to_host(buffer: &[u8], place: Place<'_>) -> Result<SpecialFile, Nt
     };
     let target = match ReparsePoint::decode(buffer).map_err(|_| invalid)?.ok_or(NtStatus::IO_REPARSE_TAG_NOT_HANDLED)? {
         // Linux 7.2.7 overwrites the start of an absolute target with a part of Windows' prefix.
+        // The real target is lost, so refuse the link.
         ReparsePoint::Symlink { target, .. } if target.starts_with(r"\??") && !target.starts_with(r"\??\") => return Err(invalid),
         // A target with a leading slash is an absolute path of POSIX, but smbclient marks it as
         // relative.

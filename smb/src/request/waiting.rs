@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use files::budget::Memory;
-use files::{LinkView, Open, Origin, Purpose, RepeatingClient, Share, SmbPath, TooManyWaiting, Waiter};
+use files::{LinkFollower, LinkView, Open, Origin, Purpose, RepeatingClient, Share, SmbPath, TooManyWaiting, Waiter};
 use lease::OpenId;
 use tokio_util::sync::CancellationToken;
 
@@ -103,7 +103,8 @@ impl Waiter for Context {
         } else {
             self.session.as_ref().map_or(ClientKind::Library, |session| session.client_traits.kind())
         };
-        kind.link_view()
+        let view = kind.link_view();
+        if self.life.service.follows_links() { view } else { LinkView { follower: LinkFollower::Client, ..view } }
     }
 
     fn is_saving_beside(&self, path: &SmbPath) -> bool {

@@ -5,17 +5,17 @@ use files::SmbPath;
 use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// It keeps only a hash of the folder's path, so that its size is fixed.
+/// The folder in which a tree connect is saving a file. A hash of the path keeps its size fixed.
 #[derive(Debug, Default)]
-pub(crate) struct Saving(Mutex<Option<u64>>);
+pub(crate) struct SavingFolder(Mutex<Option<u64>>);
 
-impl Saving {
+impl SavingFolder {
     /// Notes that the client has made the file at this real path through a link.
     pub(crate) fn begin(&self, file: &SmbPath) {
         *self.0.lock() = Some(hash_of_folder(file));
     }
 
-    /// Notes a listing, with which the deletion of a tree begins.
+    /// Forgets the folder when the client lists one, because that may begin the deletion of a tree.
     pub(crate) fn end(&self) {
         *self.0.lock() = None;
     }

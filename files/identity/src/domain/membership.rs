@@ -93,7 +93,8 @@ impl Domain {
         } else {
             Vec::new()
         };
-        // A share's lists bind the host's account even if the SID map gives the user other ids.
+        // A share's `allow` and `deny` name the host's account by these SIDs. So the token keeps
+        // them, even if the SID map gives the user other ids.
         let token = of_host.iter().fold(token, Token::with_group);
         token.with_ids(&ids).of_member(member, version)
     }

@@ -250,8 +250,9 @@ impl Domain {
         }
     }
 
-    /// Answers names with the accounts of a Unix realm. These replace the SIDs that are made of
-    /// principals, which only a node that has seen the user's ticket knows.
+    /// Looks names up on the host, in a Unix realm. The host's answer replaces a SID that was
+    /// derived from a principal, because only a node that has seen the user's ticket knows that
+    /// SID.
     async fn look_up_on_host(&self, queries: &[Query], found: &mut [Option<Named>]) -> Result<(), NameServiceError> {
         let realm = self.realm();
         for (query, answer) in queries.iter().zip(found) {

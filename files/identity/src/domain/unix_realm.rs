@@ -13,8 +13,8 @@ use super::{Domain, Named, SidType};
 use crate::auth::kerberos::Accepted;
 use crate::unix::{self, HostError, NOBODY, UnixId};
 
-const HOST_WITHIN: Duration = Duration::from_secs(10);
-/// A name service that hangs keeps at most so many of the blocking threads, which Raft needs too.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// Limits the blocking threads that a hanging name service can occupy, because Raft needs them too.
 static THREADS: Semaphore = Semaphore::const_new(8);
 
 /// The host cannot tell whether it has an account.
@@ -24,7 +24,7 @@ pub enum NameServiceError {
     #[error("the host's name service has failed: {0}")]
     Failed(#[from] HostError),
     /// A lookup hangs.
-    #[error("the host's name service has not answered within {HOST_WITHIN:?}")]
+    #[error("the host's name service has not answered within {LOOKUP_TIMEOUT:?}")]
     Silent,
 }
 
@@ -37,7 +37,7 @@ async fn ask_host<T: Send + 'static>(ask: impl FnOnce() -> nix::Result<T> + Send
         };
         tokio::task::spawn_blocking(work).await.ok()
     };
-    let answer = tokio::time::timeout(HOST_WITHIN, answer).await.ok().flatten();
+    let answer = tokio::time::timeout(LOOKUP_TIMEOUT, answer).await.ok().flatten();
     Ok(answer.ok_or(NameServiceError::Silent)??)
 }
 
@@ -64,7 +64,8 @@ fn ids_of_principal(name: &str, spellings: &[String]) -> nix::Result<Vec<UnixId>
 
 /// The host's user or else group of this name. sssd may know it only with the realm. The call blocks.
 fn id_named(name: &str, realm: &str) -> nix::Result<Option<UnixId>> {
-    let spellings = [name.to_owned(), name.to_lowercase(), format!("{}@{realm}", name.to_lowercase())];
+    // The name with the realm comes first, as at a logon, so that a local namesake never wins.
+    let spellings = [format!("{}@{realm}", name.to_lowercase()), name.to_owned(), name.to_lowercase()];
     for spelling in spellings {
         if let Some((uid, _)) = unix::user_on_host(&spelling)? {
             return Ok(Some(UnixId::User(uid)));
@@ -92,9 +93,10 @@ impl Domain {
             return Ok(());
         }
         let mut spellings = vec![format!("{name}@{}", ticket.realm)];
-        // A ticket with SIDs is FreeIPA's or Active Directory's. A local namesake is somebody else.
+        // Try the bare name only for a ticket without SIDs. One with SIDs comes from FreeIPA or
+        // Active Directory, and a local account of the same name is then another person.
         if ticket.member.groups.is_empty() {
-            spellings.insert(0, name.clone());
+            spellings.push(name.clone());
         }
         ticket.member.host_ids = ask_host(move || ids_of_principal(&name, &spellings)).await?;
         ticket.member.is_unknown_to_host = ticket.member.host_ids.is_empty() && ticket.member.groups.is_empty();

@@ -37,7 +37,7 @@ impl Growth {
     }
 }
 
-/// The recent counts of the files that are so full that a client may have its part.
+/// Recent counts by client, for the files that are so full that a client could exceed its part.
 #[derive(Debug, Default)]
 pub(super) struct CrowdedFiles(BTreeMap<(FileKey, FileLimit), Count>);
 
@@ -74,7 +74,8 @@ impl TableBudget {
         let total = growth.limit.total(state);
         let used = growth.limit.used(state, &growth.file);
         let after = used + growth.amount;
-        // No count is needed while one client could have all that is used.
+        // Skip the count if the request would be fair even with all present use belonging to this
+        // client.
         if is_fair(total, after, after) {
             return Ok(());
         }

@@ -13,8 +13,8 @@ use crate::budget::{Part, Parts, network};
 
 /// All guests together may use the budget divided by this number.
 const GUEST_BUDGET_DIVISOR: u64 = 8;
-/// The most clients in a node's report, and the most networks of its other clients. What the report
-/// omits is too little to be refused.
+/// A report lists this many of the node's largest clients. It sums the others by network, and lists
+/// as many networks. Those that it omits use too little to be refused.
 const REPORTED_MAX: usize = 256;
 
 /// Bytes of the table by account.

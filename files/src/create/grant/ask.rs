@@ -9,7 +9,7 @@ use lease::{
 use storage::Kind;
 use tenure_sdk::{CallError, Opened, PendingRequest};
 
-use crate::budget::{FullLine, Growth};
+use crate::budget::{Growth, ParkingBackoff};
 use crate::caller::Caller;
 use crate::create::Wanted;
 use crate::create::resolve::Target;
@@ -66,7 +66,7 @@ pub(in crate::create) fn want_promises(service: &Arc<Service>, wanted: &Wanted, 
 /// Asks the table, and waits for the clients that are in the way.
 pub(in crate::create) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Result<Opened> {
     caller.waiter.note_granted(None);
-    let mut line = FullLine::default();
+    let mut line = ParkingBackoff::default();
     let opened = loop {
         let underway = caller.reserve_in_file(Growth::open(target.handle.key()), |_| true).await?;
         let open = request(caller, share, wanted, target);
@@ -75,8 +75,8 @@ pub(in crate::create) async fn ask(caller: &mut Caller<'_>, share: &Share, wante
             Some(((beside, _), delegation)) => Box::pin(ask_with_delegation(caller, open, beside, delegation)).await?,
             None => caller.service.table.begin_open(open),
         };
-        match caller.answer_to_growth(pending, underway).await {
-            Err(error) if FullLine::is_cause_of(&error) => line.wait(caller).await?,
+        match caller.answer_releasing_permit(pending, underway).await {
+            Err(error) if ParkingBackoff::is_cause_of(&error) => line.wait(caller).await?,
             answer => break answer?,
         }
     };

@@ -27,7 +27,8 @@ pub(in crate::create) async fn open(
         target.rights.maximal.contains(target.rights.granted) && !wanted.attributes.contains(Attributes::READONLY);
     // The reconnect of macOS 12 does not repeat the share mode.
     let could_reclaim_sharing = wanted.share_access == ShareAccess::all() || !caller.waiter.is_mac();
-    // A reclaim finds the file by the client's path, and a link on that can change.
+    // A reclaim finds the file by the client's path. A link on that path could lead to another file
+    // by then, so an open through a link cannot be reclaimed.
     let could_reclaim = could_reclaim_rights && could_reclaim_sharing && !wanted.options.intersects(THROUGH_LINK);
     let answers_early = caller.service.answers_early(&share.config());
     // Another name of a linked file may lie in a folder that this node does not have.

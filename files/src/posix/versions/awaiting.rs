@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use lease::FileKey;
 use parking_lot::RwLock;
 
-/// The set begins anew at this size. A forgotten folder shows its `.snapshot` after its next change.
+/// The node empties the set at this size. A client then sees the `.snapshot` of a forgotten folder
+/// only after that folder has changed.
 const FOLDERS_MAX: usize = 4096;
 
 #[derive(Debug, Default)]
@@ -21,6 +22,10 @@ impl AwaitingFolders {
             folders.clear();
         }
         folders.insert(folder);
+    }
+
+    pub(super) fn forget(&self, folder: &FileKey) {
+        self.0.write().remove(folder);
     }
 
     pub(super) fn has(&self, folder: &FileKey) -> bool {

@@ -22,7 +22,7 @@ pub const EXTRA_BYTES_MAX: usize = 3072;
 /// of the bundle would need a lock.
 const NO_MAKER: &[u8] = &[0];
 
-/// How often a reader follows a marker while other clients change the attributes.
+/// The most tries to read large attributes while other clients keep replacing their file.
 const MARKER_READS_MAX: usize = 8;
 
 /// What is kept.

@@ -20,7 +20,8 @@ use crate::volume::Volume;
 
 /// The most bytes of all extended attributes of a file, as on NTFS.
 pub const EA_BYTES_MAX: usize = 0xffff;
-/// The start of each such name. No stream has a colon, and no list of attributes begins so.
+/// The prefix of these files' names. It cannot be mistaken: no stream's name has a colon, and no
+/// encoded list of attributes begins with these bytes.
 const PREFIX: &str = ":ea-";
 
 /// The name in a marker. None for any other value. A user of the host can write the attribute, so
@@ -39,7 +40,8 @@ pub(crate) fn holds_attributes(name: &Name) -> bool {
     marked_name(name.host_bytes()).is_some()
 }
 
-/// A folder has more than one of these names only during a change, or after a crash.
+/// The names of the attribute files in a folder of streams. There are several only during a change,
+/// or after a crash.
 fn names_in(folder: &OwnedFd) -> Result<Vec<String>> {
     let all: Vec<Name> = directory::names(folder, Name::stream)?.collect::<Result<_>>()?;
     Ok(all.iter().filter_map(|name| marked_name(name.host_bytes())).map(str::to_owned).collect())
@@ -67,7 +69,8 @@ impl Volume {
             return Err(Error::AttributesTooLarge);
         }
         let folder = hidden_folder::directory(self.streams(), &id.to_string())?;
-        hidden_folder::replace(&folder, name, bytes, true)?;
+        // Clients would see a temporary file without the prefix as a stream.
+        hidden_folder::replace_through(&folder, &new_name(), name, bytes, true)?;
         flush::sync_folder(&folder)?;
         flush::sync_folder(self.streams())
     }

@@ -78,19 +78,23 @@ pub(crate) fn text_of(directory: impl AsFd, name: &str) -> Result<String> {
 
 /// Puts a small file there as a whole, in place of one of that name: whoever reads sees the old or the new.
 pub(crate) fn replace(directory: impl AsFd, name: &str, bytes: &[u8], synced: bool) -> Result<()> {
-    let temporary = unused_name();
+    replace_through(directory, &unused_name(), name, bytes, synced)
+}
+
+/// Like [`replace`], with this name for the file while it is written.
+pub(crate) fn replace_through(directory: impl AsFd, temporary: &str, name: &str, bytes: &[u8], synced: bool) -> Result<()> {
     let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let file = File::from(openat(&directory, &temporary, flags, Mode::RUSR | Mode::WUSR)?);
+    let file = File::from(openat(&directory, temporary, flags, Mode::RUSR | Mode::WUSR)?);
     let write = || -> Result<()> {
         sys::write_all(&file, bytes)?;
         if synced {
             sys::sync_all(&file)?;
         }
         mount::close(file)?;
-        Ok(renameat(&directory, &temporary, &directory, name)?)
+        Ok(renameat(&directory, temporary, &directory, name)?)
     };
     // The caller gets the first error. A temporary file that stays only takes space.
-    write().inspect_err(|_| unlinkat(&directory, &temporary, AtFlags::empty()).unwrap_or_default())
+    write().inspect_err(|_| unlinkat(&directory, temporary, AtFlags::empty()).unwrap_or_default())
 }
 
 /// A name that no other thread or process uses at the time, and that no file id looks like.

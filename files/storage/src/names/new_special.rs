@@ -6,7 +6,7 @@ use super::entries::path_of;
 use super::name::{Case, Name};
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
 use super::object::{Object, Special, SpecialKind, open_special};
-use super::open::Opening;
+use super::open::OpenMode;
 use super::path::SmbPath;
 use crate::cache::cached_names::Inode;
 use crate::cache::name_cache::Changing;
@@ -71,7 +71,7 @@ impl Volume {
         permitted(permit)?;
         parent.added(name, self.make_special(&parent, &lock, name, new)?);
         // Another client may take the name as soon as the lock is free.
-        let made = self.open_in_folder(&parent, &names, name, Opening::default())?;
+        let made = self.open_in_folder(&parent, &names, name, OpenMode::default())?;
         lock.finish();
         Ok((made, ChangedFolders::of(&[&parent])))
     }

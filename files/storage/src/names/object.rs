@@ -9,7 +9,7 @@ use super::directory::{self, Directory};
 use super::location::unless_replaced;
 use super::name::{Case, Name};
 use super::named::{Link, Named};
-use super::open::Opening;
+use super::open::OpenMode;
 use super::path::SmbPath;
 use super::rename::Relocation;
 use crate::error::{Error, Result};
@@ -81,10 +81,10 @@ impl Object {
 impl Volume {
     /// The object at a path whose last name is exact. It follows no symbolic link.
     pub fn open_exact(&self, path: &SmbPath) -> Result<Object> {
-        self.open_exact_with(path, Opening::default())
+        self.open_exact_with(path, OpenMode::default())
     }
 
-    pub(super) fn open_exact_with(&self, path: &SmbPath, opening: Opening) -> Result<Object> {
+    pub(super) fn open_exact_with(&self, path: &SmbPath, opening: OpenMode) -> Result<Object> {
         match self.parent_of(path, false)? {
             Some((parent, names, name)) => self.open_in_folder(&parent, &names, name, opening),
             None => Ok(Object::File(Box::new(self.open_file(path, false)?))),
@@ -96,13 +96,13 @@ impl Volume {
     pub fn open_symlink(&self, path: &SmbPath) -> Result<Special> {
         let (parent, names, name) = self.parent_of(path, true)?.ok_or(Error::AccessDenied)?;
         let (name, _) = parent.find(name)?.ok_or(Error::NotFound)?;
-        match self.open_in_folder(&parent, &names, &name, Opening::default())? {
+        match self.open_in_folder(&parent, &names, &name, OpenMode::default())? {
             Object::Special(link) if link.kind == SpecialKind::Symlink => Ok(*link),
             Object::Special(_) | Object::File(_) => Err(Error::AccessDenied),
         }
     }
 
-    pub(super) fn open_in_folder(&self, parent: &Directory, names: &[Name], name: &Name, opening: Opening) -> Result<Object> {
+    pub(super) fn open_in_folder(&self, parent: &Directory, names: &[Name], name: &Name, opening: OpenMode) -> Result<Object> {
         if parent.hides(name) {
             return Err(Error::NotFound);
         }
@@ -274,7 +274,7 @@ impl Handle {
     pub fn entry(&self, name: &Name) -> Result<Object> {
         let mut folder = self.as_directory()?;
         folder.descriptors = self.with_above()?;
-        self.volume.open_in_folder(&folder, &self.location().names, name, Opening::default())
+        self.volume.open_in_folder(&folder, &self.location().names, name, OpenMode::default())
     }
 
     /// The host's spelling of the entry that a client without POSIX means by this name.

@@ -101,7 +101,7 @@ impl Volume {
     /// # Errors
     /// [`Error::NotFound`] if it is not there, and as [`lookup`](Volume::lookup).
     pub fn open_existing(&self, path: &SmbPath) -> Result<Handle> {
-        self.open_path(path, Opening::default())
+        self.open_path(path, OpenMode::default())
     }
 
     /// Opens a file for a client's request, and reads its metadata on the way. With [`Case::Exact`]
@@ -116,7 +116,7 @@ impl Volume {
     #[doc(hidden)]
     pub fn open_for_access(&self, path: &SmbPath, case: Case, writes: bool) -> Result<JustOpened> {
         let is_file_itself = path.stream_name().is_none();
-        let opening = Opening { writes: writes && is_file_itself, takes_first_look: is_file_itself };
+        let opening = OpenMode { writes: writes && is_file_itself, takes_first_look: is_file_itself };
         match case {
             Case::Ignored => self.open_path(path, opening).map(JustOpened),
             Case::Exact => match self.open_exact_with(path, opening)? {
@@ -126,7 +126,7 @@ impl Volume {
         }
     }
 
-    fn open_path(&self, path: &SmbPath, opening: Opening) -> Result<Handle> {
+    fn open_path(&self, path: &SmbPath, opening: OpenMode) -> Result<Handle> {
         let base = self.open_file_with(path, true, opening)?;
         match path.stream() {
             Some(StreamPart::Data) if base.kind == Kind::Directory => Err(Error::IsDirectory),
@@ -137,10 +137,10 @@ impl Volume {
 
     /// Opens the file or folder of a path, whatever stream that names. With `follow` it heeds the share's setting for symbolic links.
     pub(crate) fn open_file(&self, path: &SmbPath, follow: bool) -> Result<Handle> {
-        self.open_file_with(path, follow, Opening::default())
+        self.open_file_with(path, follow, OpenMode::default())
     }
 
-    fn open_file_with(&self, path: &SmbPath, follow: bool, opening: Opening) -> Result<Handle> {
+    fn open_file_with(&self, path: &SmbPath, follow: bool, opening: OpenMode) -> Result<Handle> {
         let Some((parent, names, name)) = self.parent_of(path, follow)? else {
             let root = self.root()?;
             let place = Location { parent: root.id, names: Vec::new() };
@@ -172,14 +172,14 @@ impl Volume {
 
 /// How the node opens a file.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Opening {
-    /// The caller expects to change the data, so it saves a second open.
+pub(super) struct OpenMode {
+    /// The caller expects to change the data. OpenMode for writing at once saves a second open.
     writes: bool,
     /// The caller needs the file's metadata next.
     takes_first_look: bool,
 }
 
-impl Opening {
+impl OpenMode {
     /// True if the descriptor has to be open for writing. A needless writer would make CephFS take
     /// the caches of all mounts away, and would keep the host from running the file.
     pub(super) fn needs_write_access(self, volume: &Volume) -> bool {

@@ -50,7 +50,7 @@ pub struct Backup {
 
 /// The content of the folder of one file's streams.
 #[derive(Default)]
-struct Saved {
+struct SavedStreams {
     streams: Vec<(Name, File)>,
     /// Extended attributes that were too large to stay with the file.
     attributes: BTreeMap<String, Vec<u8>>,
@@ -70,7 +70,7 @@ impl Backup {
 
     /// Opens the streams of an entry below the file or folder. It follows no symbolic link, because
     /// a user's link could lead to the file of another.
-    fn streams_of(&self, names: &[Name]) -> Result<Saved> {
+    fn streams_of(&self, names: &[Name]) -> Result<SavedStreams> {
         let _root = FileUser::of_process();
         let path: PathBuf = self.inside.iter().chain(names.iter().map(Name::on_host)).collect();
         let find = || -> Result<OwnedFd> {
@@ -81,11 +81,11 @@ impl Backup {
         };
         let streams = match find() {
             // The entry is newer than the backup, or has had no streams.
-            Err(Error::NotFound | Error::NotDirectory) => return Ok(Saved::default()),
+            Err(Error::NotFound | Error::NotDirectory) => return Ok(SavedStreams::default()),
             found => found?,
         };
         let open = |name: Name| Ok((name.clone(), directory::open_entry(&streams, &name, FileType::RegularFile, false)?.fd.into()));
-        Ok(Saved {
+        Ok(SavedStreams {
             streams: directory::stream_names(&streams)?.map(|name| open(name?)).collect::<Result<_>>()?,
             attributes: large_attributes::read_all(&streams)?,
         })
@@ -95,7 +95,7 @@ impl Backup {
     /// `note` gets the path of each entry, and the number of its restored streams.
     pub fn restore(&self, volume: &Volume, top: &SmbPath, note: &mut dyn FnMut(&Path, Result<usize>)) -> Result<()> {
         let restore = |visited: &Visited<'_>| {
-            let Saved { streams, attributes } = self.streams_of(&visited.names[top.names().len()..])?;
+            let SavedStreams { streams, attributes } = self.streams_of(&visited.names[top.names().len()..])?;
             for (name, bytes) in &attributes {
                 visited.open()?.restore_large_attributes(name, bytes)?;
             }

@@ -259,7 +259,7 @@ impl FenceSetup {
     async fn output_of(&self, ceph: &mut Command) -> Result<Vec<u8>, CephError> {
         match tokio::time::timeout(self.timeout.0, ceph.stdin(Stdio::null()).kill_on_drop(true).output()).await {
             Ok(Ok(ended)) if ended.status.success() => Ok(ended.stdout),
-            // Ceph's own words would show the secret.
+            // Do not pass Ceph's message on, because it contains the secret key.
             Ok(Ok(ended)) if String::from_utf8_lossy(&ended.stderr).contains(UNDECODABLE_KEY) => Err(CephError::UndecodableKey),
             Ok(Ok(ended)) => {
                 // The lines before the last are the log of Ceph's library.

@@ -38,7 +38,8 @@ pub(super) fn read(file: &Path) -> Result<String, TextError> {
         return Err(TextError::Utf16(file.to_owned()));
     }
     let text = String::from_utf8_lossy(&bytes).into_owned();
-    // Without the first share's heading, its parameters would hold for all shares.
+    // A byte order mark hides the first line from Samba. If that line is a share's heading, the
+    // share's parameters would hold for all shares.
     let hidden = text.strip_prefix('\u{feff}').and_then(|text| text.lines().next()).unwrap_or_default().trim();
     if !hidden.is_empty() && !hidden.starts_with(['#', ';']) && !is_same_name(hidden, "[global]") {
         return Err(TextError::ByteOrderMark(file.to_owned()));

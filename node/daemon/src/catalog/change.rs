@@ -315,7 +315,8 @@ impl CatalogNode {
                 if named.is_none()
                     && let Some(domain) = accounts.domain()
                 {
-                    // A query has lost the case of its name, which matters to the host.
+                    // The host's names are case-sensitive, and a query is in capitals. So ask again
+                    // with the name as it was written.
                     named = domain.account_on_host(name).await.map_err(|error| failed(error.to_string()))?;
                     if named.is_none()
                         && let Some(why) = domain.lookup_problem(query)

@@ -21,6 +21,8 @@ use crate::wire::{Command, FileTime, HeaderFlags, NtStatus};
 
 /// The most tries of an open whose name other clients give to files and links by turns.
 const TRIES_MAX: usize = 2;
+/// The most resolutions of a path whose links other clients keep changing.
+const RESOLUTIONS_MAX: usize = 8;
 
 /// The reason for which a CREATE has opened nothing.
 #[derive(Debug)]
@@ -59,7 +61,7 @@ impl From<Error> for Refused {
 
 /// A CREATE, and the place that its symbolic links lead to.
 #[derive(Clone, Copy)]
-struct Asked<'a> {
+struct CreateAttempt<'a> {
     request: &'a CreateRequest<'a>,
     /// The second of the previous version that it names.
     version: Option<i64>,
@@ -67,7 +69,7 @@ struct Asked<'a> {
     followed: Option<&'a Wanted>,
 }
 
-impl Asked<'_> {
+impl CreateAttempt<'_> {
     fn wanted(self, context: &Context) -> Result<Wanted, NtStatus> {
         self.followed.cloned().map_or_else(|| check(context, self.request), Ok)
     }
@@ -77,58 +79,68 @@ impl Asked<'_> {
 /// so that a path without links costs no further lookup.
 pub(super) async fn open(context: &mut Context, share: &Arc<Share>, request: &CreateRequest<'_>) -> Result<Created, Refused> {
     let version = request.contexts.timewarp.map(|time| seconds_of(time).ok_or(NtStatus::OBJECT_NAME_NOT_FOUND)).transpose()?;
-    let asked = Asked { request, version, followed: None };
+    let attempt = CreateAttempt { request, version, followed: None };
     // The table has the first try of a replay under its resolved path.
     if context.header.flags.contains(HeaderFlags::REPLAY)
-        && let Some(created) = Box::pin(open_through_links(context, share, asked)).await?
+        && let Some(created) = Box::pin(open_through_links(context, share, attempt)).await?
     {
         return Ok(created);
     }
-    match open_path(context, share, asked).await {
-        Err(at_link @ Refused::AtLink { .. }) => Box::pin(open_through_links(context, share, asked)).await?.ok_or(at_link),
+    match open_path(context, share, attempt).await {
+        Err(at_link @ Refused::AtLink { .. }) => Box::pin(open_through_links(context, share, attempt)).await?.ok_or(at_link),
         opened => opened,
     }
 }
 
 /// None if the node follows no link for this request.
-async fn open_through_links(context: &mut Context, share: &Arc<Share>, asked: Asked<'_>) -> Result<Option<Created>, Refused> {
-    let wanted = asked.wanted(context)?;
-    // The node would refuse this deletion. After a stop at the link, a library that follows links
-    // itself can still delete the file by its real path.
-    if context.link_view().follower == LinkFollower::NodeExceptToDelete && is_compound_deletion(context, &wanted) {
-        return Ok(None);
+async fn open_through_links(
+    context: &mut Context,
+    share: &Arc<Share>,
+    attempt: CreateAttempt<'_>,
+) -> Result<Option<Created>, Refused> {
+    for _ in 0..RESOLUTIONS_MAX {
+        let wanted = attempt.wanted(context)?;
+        let Some(followed) = share.follow_links(&mut context.caller()?, wanted, attempt.version).await? else { break };
+        // After a stop at the link, a library that follows links itself can still delete the file
+        // by its real path.
+        if followed.is_through_link() && would_refuse_deletion(context, &followed) {
+            break;
+        }
+        context.forget_audited();
+        match open_path(context, share, CreateAttempt { followed: Some(&followed), ..attempt }).await {
+            // Another client has just put a link on the resolved path.
+            Err(Refused::AtLink { .. }) => {}
+            opened => return opened.map(Some),
+        }
     }
-    let Some(followed) = share.follow_links(&mut context.caller()?, wanted, asked.version).await? else { return Ok(None) };
-    context.forget_audited();
-    match open_path(context, share, Asked { followed: Some(&followed), ..asked }).await {
-        // Another client has just put a link on the resolved path, which this client does not know.
-        Err(Refused::AtLink { .. }) => Ok(None),
-        opened => opened.map(Some),
-    }
+    Ok(None)
 }
 
-/// True if a compound opens a file with the right to delete it, and sets anything but its name.
-fn is_compound_deletion(context: &Context, wanted: &Wanted) -> bool {
+/// True if the compound opens a file behind a link only to delete it, and the node would refuse
+/// that.
+fn would_refuse_deletion(context: &Context, wanted: &Wanted) -> bool {
     let Some((Command::SetInfo, message)) = &context.next else { return false };
+    // smbprotocol clears the attributes before it deletes, so any class but a rename counts.
     let renames = SetInfoRequest::decode(message).is_ok_and(|set| set.class == FileClass::Rename.code());
-    wanted.desired.contains(AccessMask::DELETE) && !renames
+    let deletes = wanted.desired.contains(AccessMask::DELETE) && !wanted.desired.contains(AccessMask::WRITE_DATA) && !renames;
+    deletes && context.link_view().follower == LinkFollower::NodeExceptToDelete && !context.is_saving_beside(&wanted.path)
 }
 
 /// Opens a path without following a link.
-async fn open_path(context: &mut Context, share: &Arc<Share>, asked: Asked<'_>) -> Result<Created, Refused> {
-    let Asked { request, version, .. } = asked;
-    let mut wanted = asked.wanted(context)?;
+async fn open_path(context: &mut Context, share: &Arc<Share>, attempt: CreateAttempt<'_>) -> Result<Created, Refused> {
+    let CreateAttempt { request, version, .. } = attempt;
+    let mut wanted = attempt.wanted(context)?;
     let mut opened = match (version, announced_special(context, share, &wanted)) {
         (Some(seconds), _) => share.open_version(&mut context.caller()?, wanted, seconds).await,
         (None, Some(file)) => Box::pin(make_special(context, share, wanted, file)).await?,
-        (None, None) => open_file(context, share, asked, wanted).await?,
+        (None, None) => open_file(context, share, attempt, wanted).await?,
     };
     for tries in 0..TRIES_MAX {
         // The service fails with one of these errors at a special file.
         if !matches!(opened, Err(Error::File(AccessDenied | PathNotFound | Exists))) || !share.shows_specials(context.posix) {
             break;
         }
-        wanted = asked.wanted(context)?;
+        wanted = attempt.wanted(context)?;
         let at_last_name = Error::File(if context.posix { Exists } else { AccessDenied });
         let may_have_gone =
             version.is_none() && wanted.disposition != CreateDisposition::Create && opened.as_ref().err() == Some(&at_last_name);
@@ -142,7 +154,7 @@ async fn open_path(context: &mut Context, share: &Arc<Share>, asked: Asked<'_>) 
             // Another client may have deleted or replaced a special file between the two lookups.
             Ok(None) | Err(Error::File(NotFound)) if may_have_gone && tries + 1 < TRIES_MAX => {
                 context.forget_audited();
-                opened = Box::pin(open_file(context, share, asked, wanted)).await?;
+                opened = Box::pin(open_file(context, share, attempt, wanted)).await?;
             }
             Ok(None) => break,
             Err(error) => return Err(error.into()),
@@ -191,7 +203,7 @@ async fn make_special(
 async fn open_file(
     context: &mut Context,
     share: &Arc<Share>,
-    asked: Asked<'_>,
+    attempt: CreateAttempt<'_>,
     wanted: Wanted,
 ) -> Result<files::Result<Created>, NtStatus> {
     context.begin_opening(wanted.lease.map(|lease| lease.key))?;
@@ -206,19 +218,19 @@ async fn open_file(
     let may_be_unflagged = wanted.create_guid().is_some() && !wanted.replay && context.is_mac() && context.is_of_returned_client();
     let error = match share.open(&mut context.caller()?, wanted).await {
         Err(Error::File(Exists) | Error::Rejected(lease::Rejection::DuplicateObjectId)) if may_be_unflagged => {
-            let wanted = Wanted { replay: true, ..asked.wanted(context)? };
+            let wanted = Wanted { replay: true, ..attempt.wanted(context)? };
             return Ok(Box::pin(share.open(&mut context.caller()?, wanted)).await);
         }
         Err(error @ (Error::File(Exists) | Error::Rejected(lease::Rejection::KeyOnOtherFile))) => error,
         opened => return Ok(opened),
     };
-    let (wanted, may_be_repeat, is_posix) = (asked.wanted(context)?, context.may_be_repeat(), context.posix);
+    let (wanted, may_be_repeat, is_posix) = (attempt.wanted(context)?, context.may_be_repeat(), context.posix);
     let caller = &mut context.caller()?;
     Ok(if error == Exists.into() && may_be_repeat {
         share.open_as_repeat(caller, wanted).await
     } else if error == Exists.into() {
         share.void_mark(caller, wanted).await.and(Err(error))
-    } else if is_posix || asked.followed.is_some() {
+    } else if is_posix || wanted.is_through_link() {
         // The path leads to another file now. The client still has the old one open under this key.
         share.open(caller, Wanted { lease: None, ..wanted }).await
     } else {

@@ -27,7 +27,7 @@ pub(crate) struct Member {
     pub(crate) groups: Vec<Sid>,
     /// The uid and then the gids that the host gives a user of a Unix realm.
     pub(crate) host_ids: Vec<UnixId>,
-    /// The user has no groups in the ticket, and the host was asked for ids in vain.
+    /// Neither the ticket nor the host's name service has told the user's groups.
     pub(crate) is_unknown_to_host: bool,
 }
 

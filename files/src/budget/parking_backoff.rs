@@ -13,16 +13,16 @@ use crate::error::{Error, Result};
 
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
-/// Each retry costs a log entry, so the retries of one client keep this distance.
+/// The least time between two retries of one client, because each retry costs a log entry.
 const RETRY_GAP: Duration = Duration::from_millis(4);
 
 /// The backoff of one request.
 #[derive(Debug, Default)]
-pub(crate) struct FullLine {
+pub(crate) struct ParkingBackoff {
     pause: Duration,
 }
 
-impl FullLine {
+impl ParkingBackoff {
     pub(crate) fn is_cause_of(error: &Error) -> bool {
         matches!(error, Error::Rejected(Rejection::LimitReached(Limit::ParkedOpensPerFile)))
     }
