@@ -79,6 +79,7 @@ def check_users_have_the_accounts_of_the_host() -> None:
             cluster.do("share", "set", "listed", f"allow={name}")
             equal([can_make(user, "listed", f"{user}{number}") for user in ("ann", "ben")], [True, False])
         cluster.refused("anne", "share", "set", "listed", "allow=anne")
+        cluster.refused("ambiguous", "share", "set", "listed", "allow=users")
         host = cluster.add_share("unix", "permissions=unix")
         host.chmod(0o777)
         for user, ids in (("ann", (ANN, 100)), ("ben", (BEN, 65534))):

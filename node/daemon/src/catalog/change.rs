@@ -9,7 +9,7 @@ use raft::Consistency;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use smb::Sid;
-use smb::domain::{Query, look_up};
+use smb::domain::{Named, Query, look_up};
 use tenure_catalog::history::Author;
 use tenure_catalog::{Capacity, Draft, Kind, OWN_DOMAIN, Record, Refusal, differences, document, key, needed_level, quoted};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -312,12 +312,12 @@ impl CatalogNode {
                         quoted(name)
                     ))
                 };
-                if named.is_none()
-                    && let Some(domain) = accounts.domain()
-                {
+                if let Some(domain) = accounts.domain() {
                     // The host's names are case-sensitive, and a query is in capitals. So ask again
                     // with the name as it was written.
-                    named = domain.account_on_host(name).await.map_err(|error| failed(error.to_string()))?;
+                    if let Some(of_host) = domain.account_on_host(name).await.map_err(|error| failed(error.to_string()))? {
+                        named = Some(choose_account(name, named, of_host)?);
+                    }
                     if named.is_none()
                         && let Some(why) = domain.lookup_problem(query)
                     {
@@ -354,4 +354,20 @@ fn to_be_checked(draft: &Draft) -> Vec<Record> {
         is_whole.then(|| after.clone()).or_else(|| is_new_name.then(|| Record::new(after.kind, &after.name)))
     });
     checked.collect()
+}
+
+/// The account that a name in a list means, if the host of a Unix realm has one of that name.
+/// `known` is what the name means without regard to case.
+fn choose_account(written: &str, known: Option<Named>, of_host: Named) -> Result<Named, Status> {
+    match known {
+        Some(known) if known.name == written && known.domain != of_host.domain => Ok(known),
+        Some(known) if known.domain != of_host.domain => Err(Status::invalid_argument(format!(
+            "{} is ambiguous: write {} for the host's account, or {} for {}. Nothing was changed",
+            quoted(written),
+            quoted(&format!("{}@{}", of_host.name, of_host.domain)),
+            quoted(&known.name),
+            known.sid
+        ))),
+        Some(_) | None => Ok(of_host),
+    }
 }
