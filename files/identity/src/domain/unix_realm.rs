@@ -29,6 +29,10 @@ pub enum NameServiceError {
 }
 
 async fn ask_host<T: Send + 'static>(ask: impl FnOnce() -> nix::Result<T> + Send + 'static) -> Result<T, NameServiceError> {
+    // A program can check tickets without tokio. It then has no tasks that the lookup could hold up.
+    if tokio::runtime::Handle::try_current().is_err() {
+        return Ok(ask()?);
+    }
     let answer = async {
         let permit = THREADS.acquire().await.ok()?;
         let work = move || {
