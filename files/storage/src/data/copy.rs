@@ -7,7 +7,7 @@ use rustix::io::Errno;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::identity;
-use crate::sys::{self, copy_file_range};
+use crate::sys::{self, SeekFrom, copy_file_range};
 
 impl Handle {
     /// Copies so many bytes of another file, or of this one, which may then lie on disk once for both. As they were when it began: pieces that
@@ -22,7 +22,24 @@ impl Handle {
             return Ok(false);
         }
         self.make_room(to.saturating_add(length as u64))?;
-        self.change_data(|output| copy(input, output, (from, to), length))
+        // A remote mount may know of a hole that another node has filled.
+        let knows_holes = !self.volume.mount().is_remote() && !source.volume.mount().is_remote();
+        self.change_data(|output| {
+            if knows_holes && length > 0 && is_hole(input, from, length)? && is_hole(output, to, length)? {
+                // The last byte extends the target. A truncation could cut off another client's write.
+                sys::write_all_at(output, &[0], to.saturating_add(length as u64 - 1))?;
+                return Ok(true);
+            }
+            copy(input, output, (from, to), length)
+        })
+    }
+}
+
+/// True if a file has no data in this range. The range may lie beyond the file's end.
+fn is_hole(file: &File, offset: u64, length: usize) -> Result<bool> {
+    match sys::seek(file, SeekFrom::Data(offset)) {
+        Err(Errno::NXIO) => Ok(true),
+        data => Ok(data?.saturating_sub(offset) >= length as u64),
     }
 }
 

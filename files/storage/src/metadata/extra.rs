@@ -207,8 +207,9 @@ impl Volume {
             identity::synced_facts(&file)?;
             let newer = with_file()?;
             if newer == value {
-                // The file was restored without its streams.
-                return Ok(Vec::new());
+                // A copy made on the host gets its original's streams at its first open, so its
+                // marker can be older than those. A file restored without streams has none.
+                return self.any_large_attributes(id);
             }
             value = newer;
         }

@@ -83,6 +83,12 @@ impl Volume {
         hidden_folder::read(&folder, name)
     }
 
+    /// The attributes among a file's streams, whatever their file is called.
+    pub(super) fn any_large_attributes(&self, id: FileId) -> Result<Vec<u8>> {
+        let Some(folder) = self.stream_directory(id)? else { return Ok(Vec::new()) };
+        Ok(read_all(&folder)?.into_values().next().unwrap_or_default())
+    }
+
     pub(crate) fn remove_large_attributes(&self, id: FileId, except: Option<&str>) -> Result<()> {
         let Some(folder) = self.stream_directory(id)? else { return Ok(()) };
         for name in names_in(&folder)?.iter().filter(|name| Some(name.as_str()) != except) {

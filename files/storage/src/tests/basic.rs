@@ -187,3 +187,19 @@ fn no_file_grows_into_the_hole_that_refreshes_a_daemon() {
     let allows = |punches, bytes| crate::mount::Mount::new(true, punches).allows_size(bytes);
     assert_eq!([allows(true, 15 << 40), allows(true, 16 << 40), allows(false, 64 << 40)], [true, false, true]);
 }
+
+#[test]
+fn the_copy_of_a_hole_takes_no_room_and_still_replaces_data() {
+    const HOLE: usize = 16 << 20;
+    let share = Share::new();
+    let image = create(&share.a, "image");
+    image.set_len(HOLE as u64).expect("extended");
+    let copy = create(&share.a, "copy");
+    assert_eq!(copy.copy_from(&image, 0, 0, HOLE), Ok(true));
+    let stat = copy.stat().expect("a stat");
+    assert_eq!(stat.size, HOLE as u64);
+    assert!(stat.allocated < stat.size / 16, "{stat:?}");
+    let used = create_with(&share.a, "used", b"data");
+    assert_eq!(used.copy_from(&image, 0, 0, 3), Ok(true));
+    assert_eq!(contents(&used), b"\0\0\0a");
+}

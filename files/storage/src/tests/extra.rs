@@ -27,3 +27,14 @@ fn bytes_are_kept_with_the_file_and_go_with_it() {
         assert!(!kept.exists() || std::fs::read_dir(kept).expect("listed").next().is_none());
     }
 }
+
+#[test]
+fn a_copy_on_the_host_has_large_attributes_even_if_its_original_has_changed_them() {
+    let share = Share::new();
+    let file = create(&share.a, "f");
+    file.set_extra(Extra::ExtendedAttributes, &[1; 4000]).expect("set");
+    let copied = std::process::Command::new("cp").args(["-a", "f", "copy"]).current_dir(share.host()).status();
+    assert!(copied.expect("cp has run").success());
+    file.set_extra(Extra::ExtendedAttributes, &[2; 4000]).expect("set");
+    assert_eq!(open(&share.b, "copy").expect("opened").extra(Extra::ExtendedAttributes), Ok(vec![2; 4000]));
+}
