@@ -90,3 +90,5 @@ def check_users_have_the_accounts_of_the_host() -> None:
         equal([can_make(user, "listed", f"last{number}") for number, user in enumerate(("ann", "ben", STRANGERS[-1]))], [False, True, True])
         assert not can_make("unknown", "listed", "unknown")
         use_nfs(cluster, own)
+        cluster.do("idmap", "set", "schemes=autorid 2000000-49999999")
+        assert not can_make("ann", "listed", "mapped")

@@ -14,7 +14,15 @@ from harness.cluster import Cluster, put
 from harness.host import each, equal, has, output, run
 from harness.kinds import administered
 from harness.raw import outcome
-from harness.raw_smb import MAY_DELETE, MAY_LOOK, MAY_READ, MAY_WRITE, SYMLINK, Smb, symlink
+from harness.raw_smb import (
+    MAY_DELETE,
+    MAY_LOOK,
+    MAY_READ,
+    MAY_WRITE,
+    SYMLINK,
+    Smb,
+    symlink,
+)
 from macs.failover import mac, reconnect
 
 from programs.reparse import DATA_INVALID, FILE_LINK, FOLDER_LINK

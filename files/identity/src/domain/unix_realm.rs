@@ -93,7 +93,7 @@ impl Domain {
     /// After an error the logon has to fail, because a share may deny one of the unknown groups.
     pub(crate) async fn add_host_ids(&self, ticket: &mut Accepted) -> Result<(), NameServiceError> {
         let name = ticket.member.name.clone();
-        if !self.is_unix_realm() || ticket.realm != self.realm() || !is_plain(&name) {
+        if ticket.realm != self.realm() || !is_plain(&name) {
             return Ok(());
         }
         let mut spellings = vec![format!("{name}@{}", ticket.realm)];
@@ -102,7 +102,10 @@ impl Domain {
         if ticket.member.groups.is_empty() {
             spellings.push(name.clone());
         }
-        ticket.member.host_ids = ask_host(move || ids_of_principal(&name, &spellings)).await?;
+        if self.is_unix_realm() {
+            ticket.member.host_ids = ask_host(move || ids_of_principal(&name, &spellings)).await?;
+        }
+        // A share's lists may still name the host's accounts after an id map or controllers were set.
         ticket.member.is_unknown_to_host = ticket.member.host_ids.is_empty() && ticket.member.groups.is_empty();
         Ok(())
     }
