@@ -72,6 +72,14 @@ impl Departure {
 
 /// The front end's side of a request. The service reports its progress here, since protocols differ in what they tell a waiting client.
 pub trait Waiter: Debug + Send + Sync {
+    /// True if the front end calls [`forget_lookup`](crate::posix::Inode::forget_lookup) on its inodes
+    /// after each operation that can change a file. Until then an inode answers with the metadata
+    /// that its lookup has read.
+    #[doc(hidden)]
+    fn forgets_lookups(&self) -> bool {
+        false
+    }
+
     /// The client's connection. None for the node's own work, which no share keeps out.
     ///
     /// A front end that keeps this default has to check itself whom a share admits.
@@ -239,12 +247,14 @@ impl Waiter for SilentWaiter {}
 impl Caller<'_> {
     /// Fails unless the share's present keys let this request in.
     pub(crate) fn enter(&self, share: &Share) -> Result<()> {
+        share.volume.note_use();
         let is_let_in = self.waiter.origin().is_none_or(|origin| share.config().lets_in(&self.token, origin));
         if is_let_in { Ok(()) } else { Err(storage::Error::AccessDenied.into()) }
     }
 
     /// Fails unless the share is exported to this NFS client's machine, whoever its user is.
     pub(crate) fn enter_as_machine(&self, share: &Share) -> Result<()> {
+        share.volume.note_use();
         let is_exported = |origin: &Origin| origin.protocol == Protocol::Nfs && share.config().exports_to(origin.address);
         if self.waiter.origin().is_some_and(is_exported) { Ok(()) } else { self.enter(share) }
     }

@@ -139,7 +139,8 @@ impl Share {
             if !matches!(wanted.disposition, CreateDisposition::Open | CreateDisposition::Overwrite) {
                 caller.service.record_changes_at(&wanted.path).await;
             }
-            let mark = caller.service.names_mark();
+            let earlier_mark = maker.earlier_lookup.lock().as_ref().map(|lookup| lookup.mark);
+            let mark = earlier_mark.unwrap_or_else(|| caller.service.names_mark());
             let (Some(target), _descriptors) = resolve::resolve(caller, self, &wanted, &maker).await? else { continue };
             if target.made {
                 caller.note_made(target.handle.id())?;

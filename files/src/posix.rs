@@ -7,6 +7,7 @@
 //! | make, delete and rename | [`Inode::make_folder`], [`Inode::remove_name`], [`Inode::rename_name`] |
 //! | open and lock, in a way that outlives the node | [`Inode::open`], [`Service::take_over`](crate::Service::take_over), [`Inode::lock`] |
 
+mod as_found;
 mod attributes;
 mod delegations;
 mod lasting;
@@ -25,9 +26,10 @@ use identity::Token;
 use lease::{FileId, FileKey, OpenId};
 #[doc(hidden)]
 pub use storage::Window;
-use storage::{Attributes, Handle, Object};
+use storage::{FoundObject, Handle, Object};
 use tenure_boxed::boxed;
 
+use self::as_found::AsFound;
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
 #[doc(hidden)]
 pub use self::delegations::{NfsListener, NfsNotice};
@@ -56,6 +58,8 @@ pub struct Inode {
     /// The share through which the client has reached it.
     pub share: Arc<Share>,
     entry: Entry,
+    /// The metadata that the lookup has read, for as long as it is valid.
+    as_found: Option<AsFound>,
     /// The client's open, if it has written the file through that.
     writer: Option<OpenId>,
     /// The open of the client's delegation.
@@ -96,16 +100,18 @@ impl Share {
         self.volume.keep_places_compact(is_exported && service.has_delegations());
     }
 
-    async fn find_inode(
+    async fn find_inode<F: Into<FoundObject>>(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
-        find: impl FnOnce(&Share) -> storage::Result<Object> + Send + 'static,
+        find: impl FnOnce(&Share) -> storage::Result<F> + Send + 'static,
     ) -> Result<Inode> {
         caller.enter_as_machine(self)?;
         self.follow_exports(&caller.service);
         let share = Arc::clone(self);
+        let mark = caller.service.names_mark();
         // A search can take seconds, so it must not run on a thread of the runtime.
         let inode = caller.run_opening(self, Cost::Long, move || Ok(Inode::of(&share, find(&share)?)?)).await?.0;
+        let inode = inode.found_for(caller, mark);
         if self.is_top(&inode.path()) { Ok(inode) } else { caller.enter(self).map(|()| inode) }
     }
 }
@@ -117,17 +123,28 @@ impl Open {
         let writer = self.handle.has_written().then_some(self.id);
         let entry = Entry::File(Arc::clone(&self.handle));
         let share = share.view_at(|| self.handle.path(), false)?;
-        is_same.then(|| Inode { share: Arc::clone(share), entry, writer, delegation: None, is_of_open: true, version: None })
+        is_same.then(|| Inode {
+            share: Arc::clone(share),
+            entry,
+            as_found: None,
+            writer,
+            delegation: None,
+            is_of_open: true,
+            version: None,
+        })
     }
 }
 
 impl Inode {
-    pub(crate) fn of(share: &Arc<Share>, object: Object) -> storage::Result<Inode> {
+    pub(crate) fn of(share: &Arc<Share>, found: impl Into<FoundObject>) -> storage::Result<Inode> {
+        let FoundObject { object, just_opened } = found.into();
+        let as_found = just_opened.map(AsFound::new);
         let entry = match object {
             Object::File(handle) => Entry::File(handle.into()),
             Object::Special(link) => Entry::Special(link.into()),
         };
-        let inode = Inode { share: Arc::clone(share), entry, writer: None, delegation: None, is_of_open: false, version: None };
+        let inode =
+            Inode { share: Arc::clone(share), entry, as_found, writer: None, delegation: None, is_of_open: false, version: None };
         if !share.reaches(&inode.path()) {
             return Err(FileError::NotFound);
         }
@@ -223,7 +240,7 @@ impl Inode {
 
     /// All that a user may do with it. It blocks.
     pub(crate) fn allowed(&self, token: &Token) -> storage::Result<AccessMask> {
-        let rights = self.share.rights(token, self.entry.named(), &self.above()?)?;
+        let rights = self.share.rights(token, self.named_for_checks(), &self.above()?)?;
         let config = self.share.config();
         let of_view = match self.share.is_above_homes() {
             true if config.may_have_top(self.path().names()) => AccessMask::READ_ATTRIBUTES,
@@ -263,7 +280,7 @@ impl Inode {
             }
             if inode.file_type() == FileType::File
                 && allowed.intersects(NOT_OF_READONLY)
-                && inode.handle()?.stat_roughly()?.attributes.contains(Attributes::READONLY)
+                && inode.handle_for_checks()?.has_readonly_attribute()?
             {
                 allowed.remove(NOT_OF_READONLY);
             }
@@ -271,7 +288,7 @@ impl Inode {
             let is_execute_only = allowed.contains(AccessMask::EXECUTE) && !allowed.contains(AccessMask::READ_DATA);
             if is_execute_only
                 && inode.file_type() == FileType::File
-                && inode.share.descriptor(token, inode.handle()?)?.denies(token, AccessMask::READ_DATA)
+                && inode.share.descriptor(token, inode.handle_for_checks()?)?.denies(token, AccessMask::READ_DATA)
             {
                 allowed.remove(AccessMask::EXECUTE);
             }
@@ -312,7 +329,7 @@ impl Inode {
         }
         let child = match &self.version {
             Some(place) => place.child(token, name)?,
-            None => Inode::of(&self.share, self.handle()?.entry(name)?)?,
+            None => Inode::of(&self.share, self.handle()?.entry_for_request(name)?)?,
         };
         if child.is_hidden_in_bin(token)? { Err(FileError::AccessDenied) } else { Ok(child) }
     }

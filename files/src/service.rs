@@ -27,7 +27,7 @@ use tenure_sdk::{Attached, ClientError, Fence, Server, ServerOptions};
 use tokio::sync::{Semaphore, watch};
 use tokio_util::task::TaskTracker;
 
-pub(crate) use self::creating::Maker;
+pub(crate) use self::creating::{EarlierLookup, Maker};
 pub use self::custody::CONTENDED_PAUSE;
 pub(crate) use self::custody::OpenedEarly;
 pub(crate) use self::intents::NamesMark;

@@ -16,6 +16,7 @@ mod inner;
 mod list;
 mod members;
 mod outage;
+mod pace;
 mod permissions;
 mod recent_names;
 mod snapshots;
@@ -118,6 +119,7 @@ pub struct Slot {
     supervisor_thread: Threads,
     try_threads: Threads,
     outage: Mutex<Outage>,
+    last_use: pace::LastUse,
 }
 
 /// See [`pb::ShareStatus`].
@@ -247,6 +249,7 @@ impl Slot {
             supervisor_thread: Threads::new(1),
             try_threads: Threads::new(outage::TRIES_MAX),
             outage: Mutex::default(),
+            last_use: pace::LastUse::default(),
         }
     }
 

@@ -380,6 +380,7 @@ impl Compound {
             OnFile::Range(operation) => Box::pin(self.on_range(caller, operation)).await,
             OnFile::Xattr(operation) => Box::pin(self.on_xattr(caller, operation)).await,
         };
+        self.forget_lookups();
         if let Some(client) = changing {
             client.states.lock().delegations.end_change();
         }

@@ -66,7 +66,7 @@ def bar(x: int, y: int, length: float, style: str, label: str) -> str:
 def chart(run: Run) -> str:
     """Draws the run's first storage. Each client's bars have one scale."""
     storage, clients = next(iter(run.storages.items()))
-    title = f"Time on {storage}: shorter is faster"
+    title = f"Time on {storage}"
     parts = [text(16, 28, title, "head"), bar(380, 17, 12, "ours", "Tenure"), bar(460, 17, 12, "theirs", run.peer)]
     y = 40
     for client, loads in clients.items():

@@ -76,7 +76,12 @@ enum Found {
 }
 
 fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<Found> {
-    let existing = match share.volume.open_for_access(&wanted.path, wanted.case(), wanted.may_write_data()) {
+    let earlier = maker.earlier_lookup.lock().take();
+    let found = match earlier {
+        Some(lookup) => Ok(lookup.handle),
+        None => share.volume.open_for_access(&wanted.path, wanted.case(), wanted.may_write_data()),
+    };
+    let existing = match found {
         Ok(handle) => Some(handle).filter(|handle| share.reaches(&handle.path()) && share.reaches(&wanted.path)),
         Err(Error::NotFound) => None,
         Err(error) => return Err(error.into()),
@@ -138,7 +143,7 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
 }
 
 impl Wanted {
-    fn may_write_data(&self) -> bool {
+    pub(crate) fn may_write_data(&self) -> bool {
         self.overwrites() || self.desired.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA | AccessMask::MAXIMUM_ALLOWED)
     }
 

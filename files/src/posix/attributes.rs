@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use identity::Token;
 use lease::FileId;
-use storage::{Handle, Stat, Times};
+use storage::{Handle, Named, Stat, Times};
 use tenure_boxed::boxed;
 
 use super::{Entry, Inode};
@@ -95,12 +95,12 @@ impl Inode {
 
     pub(crate) fn attributes_now(&self) -> storage::Result<InodeAttributes> {
         let is_unix = self.share.volume.is_unix();
-        let (stat, (uid, gid, mode)) = match &self.entry {
-            Entry::File(handle) => {
+        let (stat, (uid, gid, mode)) = match self.named_for_checks() {
+            Named::File(handle) => {
                 let (stat, on_host) = handle.stat_as_on_host()?;
                 (stat, if is_unix { on_host } else { self.share.owners_and_mode(handle, &self.above()?)? })
             }
-            Entry::Special(link) => (link.stat, self.share.owners_and_mode_of_special(link)),
+            Named::Special(link) => (link.stat, self.share.owners_and_mode_of_special(link)),
         };
         // One link tells `find` that the number of subfolders is unknown.
         let (mode, stat) = if self.is_snapshot_list() { (mode & 0o555, Stat { links: 1, ..stat }) } else { (mode, stat) };
@@ -152,14 +152,19 @@ impl Inode {
     }
 
     fn check_setting(&self, token: &Token, new: NewAttributes) -> Result<()> {
-        let (before, allowed) = (self.attributes_now()?, self.allowed(token)?);
-        let is_owner = self.share.acts_as_owner(token, before.uid)?;
-        match &self.entry {
+        let allowed = self.allowed(token)?;
+        let entry = self.named_for_checks();
+        let (owner, ..) = match entry {
+            Named::File(handle) => self.share.owners_and_mode(handle, &self.above()?)?,
+            Named::Special(link) => self.share.owners_and_mode_of_special(link),
+        };
+        let is_owner = self.share.acts_as_owner(token, owner)?;
+        match entry {
             // The user may not traverse the folders above the share, or the file is in another user's recycle bin.
-            Entry::File(_) if allowed.is_empty() && is_owner.is_some() => return Err(FileError::AccessDenied.into()),
-            Entry::File(handle) => self.share.check_owner_change(token, handle, allowed, new.owners())?,
-            Entry::Special(link) if is_owner.is_some() => self.share.check_unix_change(token, link.owners, new.owners())?,
-            Entry::Special(_) => return self.check_removable(token),
+            Named::File(_) if allowed.is_empty() && is_owner.is_some() => return Err(FileError::AccessDenied.into()),
+            Named::File(handle) => self.share.check_owner_change(token, handle, allowed, new.owners())?,
+            Named::Special(link) if is_owner.is_some() => self.share.check_unix_change(token, link.owners, new.owners())?,
+            Named::Special(_) => return self.check_removable(token),
         }
         let times = || [new.accessed, new.written].into_iter().flatten();
         match is_owner {

@@ -14,7 +14,7 @@ use crate::caller::Caller;
 use crate::create::{Created, PosixOpen, Wanted};
 use crate::error::{Error, Result};
 use crate::open::Open;
-use crate::service::Service;
+use crate::service::{Maker, Service};
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions, FileError, Name, ShareAccess, SmbPath};
 
@@ -50,7 +50,12 @@ impl Inode {
     #[boxed]
     pub async fn open(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
         let path = if self.is_of_open { self.share.inode(caller, self.id()).await?.path_in_share() } else { self.path_in_share() };
-        let open = match self.share.open(caller, request.wanted(path, CreateDisposition::Open)).await {
+        let wanted = request.wanted(path, CreateDisposition::Open);
+        let maker = Maker::new(&caller.service, &self.share, caller.waiter.departure());
+        if !wanted.may_write_data() {
+            *maker.earlier_lookup.lock() = self.earlier_lookup();
+        }
+        let open = match Box::pin(self.share.open_with(caller, wanted, Some(maker))).await {
             Err(Error::File(FileError::NotFound | FileError::PathNotFound | FileError::Exists)) => return Err(Error::Unavailable),
             opened => opened?.open,
         };
@@ -65,7 +70,13 @@ impl Inode {
         let intent = self.intend_making(caller, name).await?;
         let created = self.open_entry(caller, name, request.wanted(SmbPath::default(), disposition)).await;
         let created = self.settle_making(caller, intent, created)?;
-        let made = Inode { entry: Entry::File(Arc::clone(&created.open.handle)), writer: None, delegation: None, ..self.clone() };
+        let made = Inode {
+            entry: Entry::File(Arc::clone(&created.open.handle)),
+            as_found: None,
+            writer: None,
+            delegation: None,
+            ..self.clone()
+        };
         match made.record(caller).await {
             Ok(_) => Ok(created),
             Err(error) => created.open.release(caller).await.and(Err(error)),

@@ -4,11 +4,12 @@ use identity::Token;
 use storage::Window;
 use tenure_boxed::boxed;
 
-use super::{Entry, Inode, InodeAttributes};
+use super::{Entry, FileType, Inode, InodeAttributes};
 use crate::caller::Caller;
 use crate::error::Result;
+use crate::recycle::has_bins_in;
 use crate::share::Cost;
-use crate::terms::{AccessMask, FileError, Name};
+use crate::terms::{AccessMask, FileError, Kind, Name};
 
 impl Inode {
     /// The names in this folder, in no order.
@@ -44,7 +45,10 @@ impl Inode {
         let turn = caller.listing_turn(&self.share).await?;
         let listed = self.run(caller, Cost::Long, move |folder, token| {
             let look = |name: &Name| {
-                let entry = Inode::of(&folder.share, folder.handle()?.entry(name)?)?;
+                if let Some(attributes) = folder.list_unopened(name, by_id)? {
+                    return Ok(attributes);
+                }
+                let entry = Inode::of(&folder.share, folder.handle()?.entry_for_request(name)?)?;
                 if entry.is_unlisted_for(token)? {
                     return Err(FileError::NotFound);
                 }
@@ -64,6 +68,33 @@ impl Inode {
             listed.into_iter().collect()
         });
         turn.run(listed).await
+    }
+
+    /// The attributes of a plain file of this folder that every user sees alike. None if the node has
+    /// to open the entry. The call blocks.
+    fn list_unopened(&self, name: &Name, by_id: bool) -> storage::Result<Option<InodeAttributes>> {
+        let share = &self.share;
+        let depends_on_user =
+            share.is_above_homes() || share.config().hide_unreadable || has_bins_in(&self.path_in_share().join(name));
+        if depends_on_user || self.version.is_some() || !share.reaches(&self.path().join(name)) {
+            return Ok(None);
+        }
+        let folder = self.handle()?;
+        // Without a bundle, the ACL of Windows permissions takes an open file.
+        if !share.volume.is_unix() && !share.volume.mount().is_remote() {
+            return Ok(None);
+        }
+        let Some(file) = folder.unopened_file(name) else { return Ok(None) };
+        let (stat, on_host) = file.stat_as_on_host();
+        let (uid, gid, mode) = match &file.descriptor {
+            _ if share.volume.is_unix() => on_host,
+            Some(descriptor) => share.owners_and_mode_in(descriptor, &folder.with_above()?, Kind::File),
+            None => return Ok(None),
+        };
+        if by_id {
+            folder.note_place_of(name, &file)?;
+        }
+        Ok(Some(InodeAttributes { id: file.id, file_type: FileType::File, uid, gid, mode, stat }))
     }
 
     /// True if listings hide this entry from a user. The call blocks.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use identity::Token;
-use storage::{Attributes, Link, Relocation};
+use storage::{Link, Named, Relocation};
 use tenure_boxed::boxed;
 
 use super::{FileType, Inode};
@@ -38,7 +38,8 @@ impl Inode {
     ) -> Result<Inode> {
         let mut awaited = None;
         loop {
-            let found = self.run(caller, Cost::Short, look_up.clone()).await?;
+            let mark = caller.service.names_mark();
+            let found = self.run(caller, Cost::Short, look_up.clone()).await?.found_for(caller, mark);
             match &found.entry {
                 Entry::File(handle) if handle.looked_unfinished() && awaited != Some(handle.id()) => {
                     awaited = Some(handle.id());
@@ -51,7 +52,7 @@ impl Inode {
 
     /// Fails unless a user may take this entry's name. It blocks.
     pub(super) fn check_removable(&self, token: &Token) -> Result<()> {
-        if let Entry::File(handle) = &self.entry {
+        if let Ok(handle) = self.handle_for_checks() {
             self.share.check_unlink(token, handle)?;
         }
         let is_allowed = self.allowed(token)?.contains(AccessMask::DELETE);
@@ -194,7 +195,7 @@ impl Inode {
                 }
                 replaced.check_giving_way(token)?;
                 let both_are_files = [moved, &replaced].iter().all(|inode| inode.file_type() == FileType::File);
-                if both_are_files && replaced.handle()?.stat_roughly()?.attributes.contains(Attributes::READONLY) {
+                if both_are_files && replaced.handle_for_checks()?.has_readonly_attribute()? {
                     return Err(FileError::AccessDenied.into());
                 }
             }
@@ -212,19 +213,19 @@ impl Inode {
     pub(super) fn check_entering(&self, token: &Token, (folder, name): (&Inode, &Name), is_link: bool) -> Result<()> {
         let path = folder.path().join(name);
         folder.check_adding(token, name, self.entry.named().kind())?;
-        let checked: storage::Result<()> = match &self.entry {
-            Entry::File(handle) if is_link => {
+        let checked: storage::Result<()> = match self.named_for_checks() {
+            Named::File(handle) if is_link => {
                 self.share.check_link(token, (handle, AccessMask::empty()), folder.id()).and_then(|()| handle.check_move(&path))
             }
-            Entry::File(handle) if handle.parent() != folder.id() => {
+            Named::File(handle) if handle.parent() != folder.id() => {
                 self.share.check_move(token, handle).and_then(|()| handle.check_move(&path))
             }
-            Entry::File(handle) => handle.check_move(&path),
+            Named::File(handle) => handle.check_move(&path),
             // With fs.protected_hardlinks, only its owner may link to a special file.
-            Entry::Special(special) if is_link && self.share.acts_as_owner(token, special.owners.0)? == Some(false) => {
+            Named::Special(special) if is_link && self.share.acts_as_owner(token, special.owners.0)? == Some(false) => {
                 Err(FileError::AccessDenied)
             }
-            Entry::Special(_) => self.share.volume.check_length(&path),
+            Named::Special(_) => self.share.volume.check_length(&path),
         };
         Ok(checked?)
     }

@@ -29,10 +29,14 @@ impl Share {
         if self.volume.is_unix() {
             return unix_rights(handle).map(|rights| (rights.uid, rights.gid, rights.mode & 0o7777));
         }
-        let descriptor =
-            Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?).completed(&self.config(), above, handle.kind());
+        Ok(self.owners_and_mode_in(&handle.extra(Extra::SecurityDescriptor)?, above, handle.kind()))
+    }
+
+    /// The uid, gid and mode that stand for a stored descriptor of Windows permissions.
+    pub(crate) fn owners_and_mode_in(&self, stored: &[u8], above: &[Vec<u8>], kind: Kind) -> (u32, u32, u32) {
+        let descriptor = Descriptor::kept(stored).completed(&self.config(), above, kind);
         let (uid, gid) = self.owners_in(&descriptor);
-        Ok((uid, gid, descriptor.mode(handle.kind())))
+        (uid, gid, descriptor.mode(kind))
     }
 
     /// The uid of a descriptor's owner, and the gid of its group.

@@ -11,11 +11,11 @@ use std::time::{Duration, Instant};
 
 use lease::{FileId, FileKey, Folder, ForeignAccess, Intent, VolumeId};
 use parking_lot::Mutex;
-use storage::SmbPath;
+use storage::{JustOpened, SmbPath};
 use tokio::sync::watch;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use super::Service;
+use super::{NamesMark, Service};
 use crate::caller::Departure;
 use crate::error::{Error, Result};
 use crate::share::Share;
@@ -63,6 +63,16 @@ pub(crate) struct Maker {
     /// The request has waited for this file, which looked unfinished. A user's sticky file never
     /// changes, so the request waits only once.
     pub(crate) awaited_file: Mutex<Option<FileId>>,
+    /// The request's first try takes this file, and looks no name up.
+    pub(crate) earlier_lookup: Mutex<Option<EarlierLookup>>,
+}
+
+/// A file that a request has found before it asks to open the file.
+#[derive(Debug)]
+pub(crate) struct EarlierLookup {
+    pub(crate) handle: JustOpened,
+    /// The count of the changes of names from before the lookup.
+    pub(crate) mark: NamesMark,
 }
 
 #[derive(Debug)]
@@ -103,6 +113,7 @@ impl Maker {
             mark: std::sync::OnceLock::new(),
             adopted: std::sync::OnceLock::new(),
             awaited_file: Mutex::default(),
+            earlier_lookup: Mutex::default(),
         })
     }
 

@@ -48,6 +48,15 @@ const START_MAX: Duration = Duration::from_secs(2);
 /// Removals of a share's probes that run at a time.
 const REMOVERS_MAX: usize = 4;
 
+/// How much the node checks of a share that it serves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Depth {
+    /// Only the answers of the other members. That takes no call to the storage, unless a probe is due.
+    Members,
+    /// Also the share's path, mount and free space.
+    Storage,
+}
+
 struct Supervisor<'a> {
     shares: &'a Shares,
     slot: &'a Slot,
@@ -333,10 +342,8 @@ impl Supervisor<'_> {
         Ok(Arc::new(Share::new(Arc::clone(&self.slot.registration), volume, journal, Some(Arc::clone(&self.shares.signals)))))
     }
 
-    /// Looks at a share that is served. The error says why it must not be served any longer.
-    async fn check(&mut self, folder: &mut Folder, share: &Arc<Share>) -> Result<(), Vec<String>> {
-        let unusable =
-            |error| vec![format!("its folder cannot be used: {}", Abilities::explain_error(&share.config().path, error))];
+    /// Fails unless the share's path still leads to the folder that the node serves.
+    async fn check_path(&self, share: &Share) -> Result<(), Vec<String>> {
         let volume = share.volume.clone();
         // The key may have changed while the node opened the share.
         volume.set_snapshot_folder(share.config().snapshots.as_ref());
@@ -345,11 +352,24 @@ impl Supervisor<'_> {
             volume.is_at(path)
         };
         match self.on_path(look).await {
-            Ok(true) => {}
-            Ok(false) | Err(storage::Error::NotFound) => {
-                return Err(vec!["its path leads to another folder than before".to_owned()]);
-            }
-            Err(error) => return Err(unusable(error)),
+            Ok(true) => Ok(()),
+            Ok(false) | Err(storage::Error::NotFound) => Err(vec!["its path leads to another folder than before".to_owned()]),
+            Err(error) => Err(unusable(share, error)),
+        }
+    }
+
+    /// The space of the share's file system: as it is now, or as it was last read.
+    async fn space_at(&self, folder: &Folder, depth: Depth) -> Option<pb::ShareSpace> {
+        match depth {
+            Depth::Members => self.slot.state.borrow().space,
+            Depth::Storage => self.space(folder).await,
+        }
+    }
+
+    /// Looks at a share that is served. The error says why it must not be served any longer.
+    async fn check(&mut self, folder: &mut Folder, share: &Arc<Share>, depth: Depth) -> Result<(), Vec<String>> {
+        if depth == Depth::Storage {
+            self.check_path(share).await?;
         }
         let members = self.shares.members().unwrap_or_default();
         if let Some(conflict) = self.id_conflict(true, &members) {
@@ -359,14 +379,16 @@ impl Supervisor<'_> {
             if !share.config().read_only {
                 return Err(vec!["its file system is mounted read-only".to_owned()]);
             }
-            self.report(folder.state(share, &[], self.space(folder).await));
+            self.report(folder.state(share, &[], self.space_at(folder, depth).await));
             return Ok(());
         }
-        if let Err(error) = self.try_again(folder).await {
-            tracing::debug!(share = self.slot.config().name, %error, "cannot try the file system; the node tries again in a second");
+        if depth == Depth::Storage
+            && let Err(error) = self.try_again(folder).await
+        {
+            tracing::debug!(share = self.slot.config().name, %error, "cannot try the file system; the node tries again at its next check");
         }
         let relations = self.compare(folder, &members, true).await;
-        let refusals = self.refusals(folder).await.map_err(unusable)?;
+        let refusals = self.refusals(folder).await.map_err(|error| unusable(share, error))?;
         if !refusals.is_empty() {
             return Err(refusals);
         }
@@ -378,7 +400,7 @@ impl Supervisor<'_> {
             *relation == Relation::Without || folder.probes.get(*name).is_some_and(Probes::are_conclusive)
         };
         folder.mount.set_caches((!folder.probes.is_empty() && relations.iter().all(is_known)).then_some(folder.caches));
-        self.report(folder.state(share, &relations, self.space(folder).await));
+        self.report(folder.state(share, &relations, self.space_at(folder, depth).await));
         if self.cluster.is_upgraded_for_good() && !std::mem::replace(&mut self.migrated, true) {
             // All shares have these few threads, since each needs one at the same moment.
             static MIGRATIONS: LazyLock<Threads> = LazyLock::new(|| Threads::new(LOOKS_AT_ONCE));
@@ -400,6 +422,10 @@ impl Supervisor<'_> {
         }
         self.slot.state.send_replace(state);
     }
+}
+
+fn unusable(share: &Share, error: storage::Error) -> Vec<String> {
+    vec![format!("its folder cannot be used: {}", Abilities::explain_error(&share.config().path, error))]
 }
 
 /// The device and inode of a folder, and its history.

@@ -62,11 +62,16 @@ impl Shares {
 
     async fn review_regularly(&self, slot: &Slot) {
         let mut last = (Weak::new(), None);
+        let mut reviewed = tokio::time::Instant::now();
         loop {
             let share = slot.await_working().await;
             let enforces = self.service().is_some_and(|service| service.enforces_sizes());
             let now = (Arc::downgrade(&share), enforces.then(|| share.config().size));
-            Box::pin(self.review_share(&share, !Weak::ptr_eq(&last.0, &now.0) || last.1 != now.1)).await;
+            let is_new = !Weak::ptr_eq(&last.0, &now.0) || last.1 != now.1;
+            if is_new || self.is_check_due(slot, reviewed) {
+                Box::pin(self.review_share(&share, is_new)).await;
+                reviewed = tokio::time::Instant::now();
+            }
             drop(share);
             last = now;
             sleep(REVIEW_EVERY).await;

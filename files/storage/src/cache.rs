@@ -107,6 +107,14 @@ impl Item {
         *self.pages.lock() == Some(Version::of(facts))
     }
 
+    /// The size of the file that the kernel's pages belong to, if this item has checked them.
+    pub(super) fn size_of_pages(&self) -> Option<u64> {
+        if !self.facts().has_new_pages {
+            return None;
+        }
+        self.pages.lock().map(|Version(size, ..)| size)
+    }
+
     /// Notes the attributes after a refresh or a write. None if the pages may differ from the file.
     pub(super) fn note_pages(&self, facts: Option<&Statx>) {
         *self.pages.lock() = facts.map(Version::of);
@@ -191,6 +199,7 @@ impl Volume {
 
     /// Frees the items that have expired, and closes their folders. To be called every second or so.
     pub fn expire_cache(&self) {
+        self.close_journal_of_places();
         let mut items = self.items().by_id.lock();
         let _closed_outside_the_lock: Vec<_> = items.extract_if(|_, item| !item.is_of_use()).collect();
         items.shrink_to_fit();

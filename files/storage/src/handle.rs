@@ -20,7 +20,7 @@ use crate::metadata::kept_times::KeptTimes;
 use crate::metadata::record::Record;
 use crate::metadata::stat::{Found, Kind, Stat};
 use crate::mount::Cache;
-use crate::names::directory::OpenEntry;
+use crate::names::directory::{Directory, OpenEntry};
 use crate::names::folder_lock::Guarded;
 use crate::names::name::Name;
 use crate::names::open::kind_of;
@@ -126,29 +126,55 @@ impl Handle {
     }
 
     pub(super) fn with_id(volume: Volume, opened: OpenEntry, (id, kind): (FileId, Kind), place: Location) -> Handle {
-        let (file, place, keeps_written) =
-            (Arc::new(HostFile::new(opened.fd, &volume)), Mutex::new(PackedLocation::new(place)), AtomicBool::new(false));
-        let write_access = if kind == Kind::Directory { WriteAccess::Granted } else { opened.write_access };
-        let (above, new_name) = (Vec::new(), AtomicBool::new(false));
+        let file = Arc::new(HostFile::new(opened.fd, &volume));
         Handle {
             inode: volume.is_on_top_device(&opened.facts).then_some(opened.facts.stx_ino),
-            first_look: None,
             looked_unfinished: looks_unfinished(&opened.facts) && volume.knows_unfinished_files() && !volume.is_read_only(),
+            write_access: if kind == Kind::Directory { WriteAccess::Granted } else { opened.write_access },
+            has_setuid: opened.facts.stx_mode & 0o6000 != 0 && rustix::process::geteuid().is_root(),
+            ..Handle::unused(volume, file, id, kind, place)
+        }
+    }
+
+    /// A handle with the descriptor of a folder that is open already. It makes no call to the mount.
+    pub(super) fn of_folder(volume: Volume, folder: Directory, place: Location) -> Handle {
+        let file = Arc::new(HostFile::sharing(folder.fd, &volume));
+        Handle { inode: folder.inode, ..Handle::unused(volume, file, folder.id, Kind::Directory, place) }
+    }
+
+    /// A second handle with the same descriptor, of a file that was just opened.
+    fn twin(&self) -> Handle {
+        Handle {
+            inode: self.inode,
+            looked_unfinished: self.looked_unfinished,
+            write_access: self.write_access,
+            has_setuid: self.has_setuid,
+            above: self.above.clone(),
+            ..Handle::unused(self.volume.clone(), Arc::clone(&self.file), self.id, self.kind, self.location())
+        }
+    }
+
+    /// A handle through which nothing has been done yet.
+    fn unused(volume: Volume, file: Arc<HostFile>, id: FileId, kind: Kind, place: Location) -> Handle {
+        Handle {
+            inode: None,
+            first_look: None,
+            looked_unfinished: false,
             volume,
             file,
             kind,
-            write_access,
-            has_setuid: opened.facts.stx_mode & 0o6000 != 0 && rustix::process::geteuid().is_root(),
+            write_access: WriteAccess::Granted,
+            has_setuid: false,
             id,
             stream: None,
-            location: place,
+            location: Mutex::new(PackedLocation::new(place)),
             one_thread: SyscallMutex::default(),
             large_write: SyscallMutex::default(),
-            above,
-            keeps_written,
+            above: Vec::new(),
+            keeps_written: false.into(),
             kept: KeptTimes::default(),
             is_moving: RwLock::default(),
-            new_name,
+            new_name: false.into(),
             through_symlink: false,
             has_written: false.into(),
             late_errors: LateErrors::default(),
@@ -245,9 +271,20 @@ impl Handle {
         self.stat_past(self.mount_cache().min(Cache::Kernel))
     }
 
+    /// True if the file has the attribute READONLY. It makes no call if the node caches the file.
+    #[doc(hidden)]
+    pub fn has_readonly_attribute(&self) -> Result<bool> {
+        let item = self.volume.cached(self.id, self.kind);
+        let attributes = match item.and_then(|item| item.facts().current_record(Cache::Kernel)).flatten() {
+            Some(record) => record.attributes,
+            None => self.stat_roughly()?.attributes,
+        };
+        Ok(attributes.contains(Attributes::READONLY))
+    }
+
     fn stat_past(&self, cache: Cache) -> Result<Stat> {
         if let Some(look) = &self.first_look {
-            return self.stat_of_look(look, cache);
+            return Ok(self.stat_of_look(look, cache)?.0);
         }
         let base = self.volume.stat_of(&self.file, (self.id, self.kind), cache, &self.late_errors)?;
         let base = self.volume.stat_by_name(base, self.location.lock().last_name());

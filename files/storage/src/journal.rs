@@ -98,7 +98,11 @@ impl Journal {
         let file = self.file(&mut state)?;
         // Readers see records whole: one write each time, and a record that is not all there yet is read again.
         sys::write_all(file, &bytes)?;
-        self.mount.publish(file).map(drop)
+        // CephFS recalls this mount's buffered writes before another mount reads.
+        if !self.mount.is_only_ceph() {
+            self.mount.publish(file)?;
+        }
+        Ok(())
     }
 
     /// Begins to read what others append from here on.

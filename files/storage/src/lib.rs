@@ -63,6 +63,8 @@ pub use metadata::stat::{Found, Kind, Lookup, Stat};
 pub use metadata::unix::{HostView, UnixChange, UnixRights};
 pub use mount::abilities::Abilities;
 #[doc(hidden)]
+pub use mount::claims::ClaimsVersion;
+#[doc(hidden)]
 pub use mount::claims::{Claim, Claims};
 pub use mount::declared::Declared;
 pub use mount::history::History;
@@ -101,6 +103,8 @@ pub use names::spelling::without_private_characters;
 pub use names::unfinished::CreationState;
 #[doc(hidden)]
 pub use names::window::Window;
+#[doc(hidden)]
+pub use names::{object::FoundObject, unopened::UnopenedFile};
 #[doc(hidden)]
 pub use snapshots::NamedSnapshot;
 pub use snapshots::{Resolve, Snapshot, SnapshotFolder, is_on_ceph};

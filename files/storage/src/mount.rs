@@ -354,5 +354,10 @@ pub(super) fn punch_behind_end(file: impl AsFd) -> rustix::io::Result<()> {
 pub(super) fn drop_pages(file: impl AsFd) -> Result<()> {
     // Read-ahead would still be under way at the next drop.
     fadvise(&file, 0, None, Advice::Random)?;
-    Ok(fadvise(&file, 0, None, Advice::DontNeed)?)
+    drop_idle_pages(file)
+}
+
+/// Like [`drop_pages`], for a descriptor whose read-ahead is off already.
+pub(super) fn drop_idle_pages(file: impl AsFd) -> Result<()> {
+    Ok(fadvise(file, 0, None, Advice::DontNeed)?)
 }

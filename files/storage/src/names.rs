@@ -28,4 +28,5 @@ pub(crate) mod symlinks;
 pub(crate) mod tree;
 pub(crate) mod unfinished;
 pub(crate) mod unlisted;
+pub(crate) mod unopened;
 pub(crate) mod window;

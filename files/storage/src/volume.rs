@@ -5,7 +5,7 @@ mod walk;
 
 use std::os::fd::{AsFd, OwnedFd};
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use lease::{FileId, VolumeId};
@@ -74,6 +74,8 @@ struct Inner {
     /// The attribute with Samba's ACLs, if an operator has named it.
     acl_attribute: OnceLock<String>,
     failed_write_backs: AtomicU64,
+    /// See [`note_use`](Volume::note_use).
+    was_used: AtomicBool,
 }
 
 /// How a node serves a volume.
@@ -192,6 +194,7 @@ impl Volume {
             host_view,
             acl_attribute: OnceLock::new(),
             failed_write_backs: AtomicU64::new(0),
+            was_used: false.into(),
         })))
     }
 
@@ -227,6 +230,21 @@ impl Volume {
             sys::stat(if self.0.bare { path.to_owned() } else { path.join(hidden_folder::HIDDEN).join(hidden_folder::STREAMS) })?;
         let own = sys::fstat(&self.0.streams)?;
         Ok((there.st_dev, there.st_ino) == (own.st_dev, own.st_ino))
+    }
+
+    /// Notes that a request uses the volume.
+    #[doc(hidden)]
+    pub fn note_use(&self) {
+        // A store at each request would move the cache line between the processors.
+        if !self.0.was_used.load(Ordering::Relaxed) {
+            self.0.was_used.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// True if a request has used the volume since the last call.
+    #[doc(hidden)]
+    pub fn take_use(&self) -> bool {
+        self.0.was_used.swap(false, Ordering::Relaxed)
     }
 
     pub(super) fn host_view(&self) -> HostView {

@@ -160,7 +160,9 @@ impl Compound {
     pub(super) async fn rename(&mut self, caller: &mut Caller<'_>, old: &[u8], new: &[u8]) -> Result<()> {
         let (from, to) = self.saved_and_folder(caller).await?;
         Status::NOTDIR.when(from.file_type() != to.file_type())?;
-        let (old, new, before) = (name_of(old)?, name_of(new)?, [change_of(caller, &from).await?, change_of(caller, &to).await?]);
+        let (old, new) = (name_of(old)?, name_of(new)?);
+        let of_source = change_of(caller, &from).await?;
+        let of_target = if to.id() == from.id() { of_source } else { change_of(caller, &to).await? };
         let renamed =
             if from.share.was_done_before(caller).await? { Ok(true) } else { from.rename_name(caller, &old, (&to, &new)).await };
         let has_changed = match renamed {
@@ -170,7 +172,7 @@ impl Compound {
                 Err(status) => return Err(refusal(caller, &from, &old, status).await?),
             },
         };
-        for before in before {
+        for before in [of_source, of_target] {
             self.out.flag(false).u64(before).u64(if has_changed { fresh_change() } else { before });
         }
         Ok(())

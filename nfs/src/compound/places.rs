@@ -209,6 +209,13 @@ impl Compound {
         }
     }
 
+    /// Makes the next operation read the metadata of the current and the saved file again. Even an
+    /// open or a read can make another client write what it has cached.
+    pub(super) fn forget_lookups(&mut self) {
+        let places = self.current.iter_mut().chain(&mut self.saved);
+        places.filter_map(|place| place.inode.as_mut()).for_each(Inode::forget_lookup);
+    }
+
     pub(super) async fn lookup(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         if self.current()?.handle != FileHandle::Root {
             let (folder, name) = (self.folder(caller).await?, name_of(name)?);

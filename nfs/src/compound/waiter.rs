@@ -33,6 +33,10 @@ pub(super) struct Patience {
 }
 
 impl Waiter for Patience {
+    fn forgets_lookups(&self) -> bool {
+        true
+    }
+
     fn disconnect(&self) {
         self.needs_new_session.store(true, Ordering::Relaxed);
     }

@@ -70,7 +70,7 @@ async fn file(caller: &mut Caller<'_>, session: &Session, open: &Open, class: u8
     let needed = RIGHTS.iter().find(|(classes, _)| classes.contains(&class));
     needed.map_or(Ok(()), |(_, right)| open.require(*right)).map_err(status)?;
     match class {
-        FileClass::Basic => basic::set(caller, open, read(crate::wire::info::file::Basic::decode(data))?).await,
+        FileClass::Basic => basic::set(caller, session, open, read(crate::wire::info::file::Basic::decode(data))?).await,
         FileClass::Rename | FileClass::RenameEx => rename::rename(caller, session, open, &read(Rename::decode(data))?).await,
         FileClass::Link => rename::link(caller, open, &read(Rename::decode(data))?).await,
         FileClass::Disposition => {

@@ -1,9 +1,9 @@
 //! Keeps two clusters from serving one folder, where neither would know the other's leases.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use storage::{Claim, Claims};
+use storage::{Claim, Claims, ClaimsVersion};
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
@@ -11,9 +11,9 @@ use super::{Folder, LOOK_EVERY, Shares, Slot, State, Supervisor, in_turn};
 
 /// A cluster that has not answered for so long counts as gone.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
-/// The time for an answer on a cluster file system. Two mounts of CephFS can wait five seconds for
-/// each other.
-const REMOTE_ANSWER_WITHIN: Duration = Duration::from_secs(15);
+/// The time for an answer on a cluster file system, where two mounts can wait five seconds for each
+/// other, and for the answer of a cluster that has marked itself as slow.
+const SLOW_ANSWER_WITHIN: Duration = Duration::from_secs(15);
 
 /// This node's cluster, as one that wants a folder.
 #[derive(Debug, Clone)]
@@ -66,11 +66,12 @@ fn acquire(share: &Path, own: &Claimant, known: Option<Rival>) -> storage::Resul
         claims => claims?,
     };
     let Some(other) = other_than(&claims, &own.name) else { return take_unclaimed(claims, &own.name).map(|()| None) };
+    let patience = if claims.is_slow(&other) { SLOW_ANSWER_WITHIN } else { own.patience };
     Ok(Some(match known {
         Some(Rival::Serving(known)) if known == other => Rival::Serving(other),
         _ if !own.has_majority => Rival::Unasked(other),
         Some(Rival::Asked(asked, _)) if asked == other && !claims.has(Claim::Asks, &own.name) => Rival::Serving(other),
-        Some(Rival::Asked(asked, since)) if asked == other && since.elapsed() < own.patience => Rival::Asked(other, since),
+        Some(Rival::Asked(asked, since)) if asked == other && since.elapsed() < patience => Rival::Asked(other, since),
         Some(Rival::Asked(asked, _)) if asked == other => {
             tracing::info!(folder = %share.display(), cluster = other, "this cluster takes a folder over from one that does not answer");
             claims.remove(Claim::Serves, &other)?;
@@ -127,17 +128,95 @@ fn has_majority(shares: &Shares) -> bool {
 /// Defends a served folder until another cluster has it. It runs beside the supervisor's looks,
 /// because a probe can take longer than the other cluster waits.
 pub(super) async fn until_taken(shares: &Shares, slot: &Slot, volume: &storage::Volume, own: Claimant, turns: &Semaphore) -> Rival {
+    let mut seen = Seen::default();
+    let mut read_at = Instant::now();
     loop {
         sleep(LOOK_EVERY).await;
-        let (path, volume) = (slot.config().path.clone(), volume.clone());
-        let own = Claimant { has_majority: has_majority(shares), ..own.clone() };
-        // The node must write nothing into the mount point of a file system that is gone.
-        let work = move || if volume.is_at(&path)? { defend(&path, &own) } else { Ok(None) };
-        match in_turn(turns, || slot.supervisor_thread.run(work)).await {
-            Ok(Some(rival)) => return rival,
-            Ok(None) => {}
-            Err(error) => tracing::debug!(share = slot.config().name, %error, "cannot read which cluster serves the folder"),
+        let idle_pause = shares.idle_claims_pause();
+        let rests = slot.is_idle() && seen.is_settled && (seen.allows_pause || idle_pause <= LOOK_EVERY);
+        if rests && read_at.elapsed() < idle_pause {
+            continue;
         }
+        read_at = Instant::now();
+        let own = Claimant { has_majority: has_majority(shares), ..own.clone() };
+        let watch =
+            Watch { path: slot.config().path.clone(), volume: volume.clone(), own, wants_pause: idle_pause > LOOK_EVERY, rests };
+        let before = seen;
+        seen = match in_turn(turns, || slot.supervisor_thread.run(move || watch.read(before))).await {
+            Ok(Reading::Taken(rival)) => return rival,
+            Ok(Reading::Kept(now)) => now,
+            Err(error) => {
+                tracing::debug!(share = slot.config().name, %error, "cannot read which cluster serves the folder");
+                Seen::default()
+            }
+        };
+        if !seen.is_settled {
+            // The share's path may lead to another folder by now.
+            slot.wake();
+        }
+    }
+}
+
+/// What the node knows from its last read of a served share's claims.
+#[derive(Debug, Clone, Copy, Default)]
+struct Seen {
+    version: Option<ClaimsVersion>,
+    /// Two reads in a row have found that version. A change in the same tick of the storage's clock
+    /// as the one before it can then no longer come.
+    is_settled: bool,
+    /// Another cluster would wait for the answer of a node that reads the claims seldom.
+    allows_pause: bool,
+}
+
+enum Reading {
+    Kept(Seen),
+    Taken(Rival),
+}
+
+/// One read of a served share's claims.
+struct Watch {
+    path: PathBuf,
+    volume: storage::Volume,
+    own: Claimant,
+    /// The node has so many shares that it reads the claims of idle ones seldom.
+    wants_pause: bool,
+    /// The share is idle, so an unchanged version is proof enough.
+    rests: bool,
+}
+
+impl Watch {
+    /// The call blocks.
+    fn read(&self, before: Seen) -> storage::Result<Reading> {
+        let version = match ClaimsVersion::of(&self.path, self.volume.mount()) {
+            Err(storage::Error::NotFound) => None,
+            version => version?,
+        };
+        if self.rests && version.is_some() && version == before.version {
+            return Ok(Reading::Kept(before));
+        }
+        // The node must write nothing into the mount point of a file system that is gone.
+        if !self.volume.is_at(&self.path)? {
+            return Ok(Reading::Kept(Seen::default()));
+        }
+        if let Some(rival) = defend(&self.path, &self.own)? {
+            return Ok(Reading::Taken(rival));
+        }
+        let is_unchanged = version == before.version;
+        let allows_pause = self.own.patience >= SLOW_ANSWER_WITHIN || is_unchanged && before.allows_pause || self.mark_as_slow()?;
+        // Without a majority the node has left other clusters' questions unanswered.
+        Ok(Reading::Kept(Seen { version, is_settled: is_unchanged && self.own.has_majority, allows_pause }))
+    }
+
+    /// Marks this cluster as slow if it wants to pause. Returns true if it is marked.
+    fn mark_as_slow(&self) -> storage::Result<bool> {
+        if !self.wants_pause {
+            return Ok(false);
+        }
+        let mut claims = Claims::of(&self.path)?;
+        if !claims.is_slow(&self.own.name) {
+            claims.mark_as_slow(&self.own.name)?;
+        }
+        Ok(true)
     }
 }
 
@@ -154,7 +233,7 @@ impl Supervisor<'_> {
             self.report_unclaimed("the node waits for its cluster to start".to_owned());
             return Ok(false);
         };
-        let patience = if folder.abilities.remote { REMOTE_ANSWER_WITHIN } else { ANSWER_WITHIN };
+        let patience = if folder.abilities.remote { SLOW_ANSWER_WITHIN } else { ANSWER_WITHIN };
         self.claimant = Some(Claimant { name: format!("{name}-{:x}", seed.map_or(0, u64::from)), patience, has_majority: false });
         self.renew_claim().await
     }

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use storage::Storage;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
-use super::{Folder, LOOK_EVERY, Relation, State, Supervisor, claim, in_turn};
+use super::{Depth, Folder, LOOK_EVERY, Relation, State, Supervisor, claim, in_turn};
 use crate::share::Share;
 
 impl Supervisor<'_> {
@@ -44,10 +45,23 @@ impl Supervisor<'_> {
         let (shares, slot, own) = (self.shares, self.slot, self.claimant.clone().filter(|_| !folder.abilities.read_only));
         let taken = async { Some(claim::until_taken(shares, slot, &share.volume, own?, turns).await) };
         let check = async {
+            let mut checked = Instant::now();
+            let mut config = slot.config();
+            slot.wake();
             loop {
-                *self.slot.storage.lock() = Some(folder.abilities.declared.storage.clone());
-                if let Err(problems) = in_turn(turns, || self.check(&mut folder, share)).await {
+                *slot.storage.lock() = Some(folder.abilities.declared.storage.clone());
+                let previous_config = std::mem::replace(&mut config, slot.config());
+                if !Arc::ptr_eq(&previous_config, &config) && previous_config != config {
+                    slot.wake();
+                }
+                // The claims of an idle share are read on the same thread, and that call may hang.
+                let is_due = shares.is_check_due(slot, checked) || slot.supervisor_thread.oldest_job().is_some_and(is_late);
+                let depth = if is_due { Depth::Storage } else { Depth::Members };
+                if let Err(problems) = in_turn(turns, || self.check(&mut folder, share, depth)).await {
                     return problems;
+                }
+                if is_due {
+                    checked = Instant::now();
                 }
                 tokio::time::sleep(LOOK_EVERY).await;
             }
@@ -62,6 +76,10 @@ impl Supervisor<'_> {
         share.withdraw();
         self.shares.withdrawals.send_replace(());
     }
+}
+
+fn is_late(begun: std::time::Instant) -> bool {
+    begun.elapsed() >= LOOK_EVERY
 }
 
 pub(super) fn migrate(share: &Share) {

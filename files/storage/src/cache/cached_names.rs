@@ -1,13 +1,14 @@
 //! The names that a node caches of a folder, and the folders below it that the node keeps open.
 
 use std::collections::HashMap;
-use std::os::fd::OwnedFd;
+use std::fs::File;
 use std::sync::Arc;
 
 use lease::FileId;
 
 use super::budget::Reservation;
 use crate::metadata::identity;
+use crate::names::directory::Directory;
 use crate::names::name::Name;
 use crate::sys::{FileType, Statx};
 
@@ -45,8 +46,10 @@ impl Inode {
 /// A folder that stays open.
 #[derive(Debug, Clone)]
 pub(crate) struct OpenFolder {
-    pub(crate) fd: Arc<OwnedFd>,
+    pub(crate) fd: Arc<File>,
     pub(crate) id: FileId,
+    /// See [`Directory::inode`].
+    pub(crate) inode: Option<u64>,
     /// As the host has it. None for the top of the share.
     pub(crate) name: Option<Name>,
     _reserved: Arc<Reservation>,
@@ -62,8 +65,9 @@ pub(crate) enum CachedName<T> {
 
 impl OpenFolder {
     /// None if too many folders are open.
-    pub(crate) fn new(fd: &Arc<OwnedFd>, id: FileId, name: Option<Name>) -> Option<OpenFolder> {
-        Some(OpenFolder { _reserved: Arc::new(Reservation::for_folder()?), fd: Arc::clone(fd), id, name })
+    pub(crate) fn new(folder: &Directory, name: Option<Name>) -> Option<OpenFolder> {
+        let reserved = Arc::new(Reservation::for_folder()?);
+        Some(OpenFolder { fd: Arc::clone(&folder.fd), id: folder.id, inode: folder.inode, name, _reserved: reserved })
     }
 }
 

@@ -5,7 +5,8 @@
 
 use std::fs::File;
 use std::ops::Deref;
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use rustix::io::Errno;
@@ -17,7 +18,7 @@ use crate::metadata::stat::STAT_BLOCK_BYTES;
 use crate::mount;
 use crate::names::entries::path_of;
 use crate::names::open_entry::WriteAccess;
-use crate::sys::{self, Mode, OFlags};
+use crate::sys::{self, Advice, Mode, OFlags};
 use crate::threads::inline::InlineCall;
 use crate::volume::Volume;
 
@@ -27,17 +28,39 @@ const QUICK_BYTES_MAX: u64 = 1 << 20;
 /// The descriptor of a file, folder or stream that a client has open.
 #[derive(Debug)]
 pub(crate) struct HostFile {
-    /// None only while it is dropped.
-    file: Option<File>,
+    /// None only while it is dropped. The node's cache may share the descriptor of a folder.
+    file: Option<Arc<File>>,
     /// A second descriptor that may write, once a caller has needed one. All later calls use it, so
     /// that a sync reports the errors of its writes.
     reopened: OnceLock<File>,
+    /// The number of the descriptor whose read-ahead is off, or -1.
+    without_read_ahead: AtomicI32,
     volume: Volume,
 }
 
 impl HostFile {
     pub(crate) fn new(fd: OwnedFd, volume: &Volume) -> HostFile {
-        HostFile { file: Some(File::from(fd)), reopened: OnceLock::new(), volume: volume.clone() }
+        HostFile::sharing(Arc::new(fd.into()), volume)
+    }
+
+    pub(crate) fn sharing(file: Arc<File>, volume: &Volume) -> HostFile {
+        HostFile { file: Some(file), reopened: OnceLock::new(), without_read_ahead: AtomicI32::new(-1), volume: volume.clone() }
+    }
+
+    /// The descriptor with which the file was opened.
+    pub(crate) fn first_descriptor(&self) -> &Arc<File> {
+        self.file.as_ref().expect("only drop takes the file")
+    }
+
+    /// Turns the kernel's read-ahead off. It would still be under way when the node next drops the
+    /// file's pages.
+    pub(crate) fn stop_read_ahead(&self) -> Result<()> {
+        let file: &File = self;
+        if self.without_read_ahead.load(Ordering::Acquire) != file.as_raw_fd() {
+            sys::fadvise(file, 0, None, Advice::Random)?;
+            self.without_read_ahead.store(file.as_raw_fd(), Ordering::Release);
+        }
+        Ok(())
     }
 
     /// Opens the same inode again for writing, whatever its name is by now.
@@ -94,7 +117,8 @@ impl Handle {
         if let Some(own) = Arc::get_mut(&mut self.file)
             && let Some(reopened) = own.reopened.take()
         {
-            own.file = Some(reopened);
+            own.file = Some(Arc::new(reopened));
+            *own.without_read_ahead.get_mut() = -1;
             self.write_access = WriteAccess::Granted;
         }
         Ok(self)
@@ -124,7 +148,7 @@ impl Deref for HostFile {
     type Target = File;
 
     fn deref(&self) -> &File {
-        self.reopened.get().or(self.file.as_ref()).expect("only drop takes the file")
+        self.reopened.get().unwrap_or(self.first_descriptor())
     }
 }
 
@@ -137,7 +161,10 @@ impl AsFd for HostFile {
 impl Drop for HostFile {
     fn drop(&mut self) {
         let inline = InlineCall::begin(&self.volume).filter(|_| self.closes_quickly());
-        let files = [self.reopened.take(), self.file.take()];
+        let files = [self.reopened.take(), self.file.take().and_then(Arc::into_inner)];
+        if files.iter().all(Option::is_none) {
+            return;
+        }
         let volume = self.volume.id();
         // No client gets the error of this close. A CLOSE has asked for that error before.
         let close = move || {

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 
 use rustix::io::Errno;
 
+use super::host_file::HostFile;
 use crate::cache::Item;
 use crate::cache::read_ahead::Window;
 use crate::error::{Error, Result};
@@ -61,20 +62,27 @@ impl Handle {
     fn fetch(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> Result<usize> {
         let file = self.data()?;
         if self.volume.mount().caches().data == Cache::Coherent {
-            return append_from(file, buffer, bytes, offset);
+            return append_from(file, buffer, bytes, offset, None);
         }
-        // The kernel's own read-ahead would still be under way when the node next drops the pages.
-        fadvise(file, 0, None, Advice::Random)?;
+        self.file_with_data().stop_read_ahead()?;
         // Without advice the kernel would ask the storage for one piece after the other.
         let pieces = (offset..offset.saturating_add(bytes as u64)).step_by(PIECE_BYTES).skip(1);
         let length_at = |piece: u64| NonZeroU64::new((bytes as u64 - (piece - offset)).min(PIECE_BYTES as u64));
         pieces.clone().for_each(|piece| fadvise(file, piece, length_at(piece), Advice::WillNeed).unwrap_or_default());
-        append_from(file, buffer, bytes, offset).inspect_err(|_| {
+        append_from(file, buffer, bytes, offset, self.cached_size()).inspect_err(|_| {
             // The client gets the first error. These reads only wait for the other pieces.
             for piece in pieces {
                 sys::read_at(file, &mut [0], piece).ok();
             }
         })
+    }
+
+    /// The size of the file, if the node caches the file and has checked its pages.
+    fn cached_size(&self) -> Option<u64> {
+        if self.stream.is_some() {
+            return None;
+        }
+        self.volume.cached(self.id, self.kind)?.size_of_pages()
     }
 
     /// Appends bytes that the node has read ahead to a buffer, without a call to the file system. None if the node does not have them.
@@ -136,7 +144,7 @@ impl Handle {
         let Some(item) = item else {
             let present = || self.volume.refresh(file, None, self.mount_cache(), &self.late_errors).ok();
             if self.stream.is_some() || !self.volume.items().settled.has(self.id, present) {
-                drop_pages(file)?;
+                self.drop_pages()?;
             }
             return Ok(Some(turn));
         };
@@ -156,27 +164,37 @@ impl Handle {
     fn renew_pages(&self, item: &Item) -> Result<Statx> {
         let facts = self.volume.refresh(&self.file, Some(item), self.mount_cache(), &self.late_errors)?;
         if !item.has_pages_of(&facts) && !self.volume.items().settled.has(self.id, || Some(facts)) {
-            drop_pages(&self.file)?;
+            self.drop_pages()?;
         }
         self.note_fresh_pages(&facts);
         item.note_pages(Some(&facts));
         item.facts().has_new_pages = true;
         Ok(facts)
     }
-}
 
-fn drop_pages(file: &File) -> Result<()> {
-    if Mutation::KeepsCachedPages.is_on() { Ok(()) } else { mount::drop_pages(file) }
+    fn drop_pages(&self) -> Result<()> {
+        let file = self.file_with_data();
+        file.stop_read_ahead()?;
+        if Mutation::KeepsCachedPages.is_on() { Ok(()) } else { mount::drop_idle_pages(file) }
+    }
+
+    fn file_with_data(&self) -> &HostFile {
+        self.stream.as_ref().map_or(&self.file, |stream| &stream.file)
+    }
 }
 
 /// Appends so many bytes of a file to a buffer, or fewer if the file ends. Returns their number.
-fn append_from(file: &File, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> Result<usize> {
+///
+/// A short read can hide an error, which only the next read reports. A read that stops at the
+/// `known_size` needs no such proof.
+fn append_from(file: &File, buffer: &mut Vec<u8>, bytes: usize, offset: u64, known_size: Option<u64>) -> Result<usize> {
     buffer.reserve_exact(bytes);
     let begins = buffer.len();
     while buffer.len() < begins + bytes {
         let at = offset.checked_add((buffer.len() - begins) as u64).ok_or(Error::InvalidParameter)?;
         match sys::read_more(file, buffer, at) {
             Ok(0) => break,
+            Ok(count) if at.checked_add(count as u64).is_some_and(|end| Some(end) == known_size) => break,
             Ok(_) | Err(Errno::INTR) => {}
             Err(errno) => return Err(errno.into()),
         }

@@ -4,6 +4,7 @@
 //! attributes. Without this, each of those steps would ask the mount again.
 
 use std::ops::{Deref, DerefMut};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use lease::FileId;
@@ -31,8 +32,10 @@ const SMALL_FILE_BYTES: u64 = 1 << 20;
 pub struct FirstLook {
     pub(super) facts: Statx,
     pub(super) record: Option<Record>,
-    /// None if the node has not read it.
-    pub(crate) descriptor: Option<Vec<u8>>,
+    /// Unset until the node has read it.
+    descriptor: OnceLock<Vec<u8>>,
+    /// True if `facts` has the file's present owners and mode.
+    shows_permissions: bool,
     /// True if a later change of the DOS attributes or the ACL is sure to change the ctime.
     ctime_shows_changes: bool,
 }
@@ -53,6 +56,13 @@ impl JustOpened {
     pub fn into_handle(self) -> Handle {
         self.into_parts().0
     }
+
+    /// Another handle with the same descriptor and the same metadata. Neither may write, because a
+    /// failed write is reported to a descriptor only once.
+    #[must_use]
+    pub fn duplicate(&self) -> JustOpened {
+        JustOpened(Handle { first_look: self.0.first_look.clone(), ..self.0.twin() })
+    }
 }
 
 impl Deref for JustOpened {
@@ -72,7 +82,8 @@ impl DerefMut for JustOpened {
 impl FirstLook {
     /// The metadata that this node has just given to a new file.
     pub(crate) fn of_new(facts: &Statx, record: Record, descriptor: Option<Vec<u8>>) -> FirstLook {
-        FirstLook { facts: *facts, record: Some(record), descriptor, ctime_shows_changes: false }
+        let descriptor = descriptor.map(OnceLock::from).unwrap_or_default();
+        FirstLook { facts: *facts, record: Some(record), descriptor, shows_permissions: false, ctime_shows_changes: false }
     }
 }
 
@@ -82,10 +93,12 @@ impl Volume {
         let mount = self.mount();
         let is_settled = time_of(facts.stx_ctime).elapsed().is_ok_and(|age| age > CTIME_SETTLED_AFTER);
         let ctime_shows_changes = is_settled && mount.is_only_ceph();
+        let shows_permissions = mount.caches().data != Cache::Daemon;
         let cached = self.cached_inode(facts).and_then(|(id, item)| Some((id, item.facts().attributes()?)));
         if let Some((id, (record, descriptor))) = cached {
-            let (facts, descriptor) = (mount.for_clients(*facts), Some(descriptor));
-            return Ok(Some((id, FirstLook { facts, record, descriptor, ctime_shows_changes })));
+            let facts = mount.for_clients(*facts);
+            let descriptor = OnceLock::from(descriptor);
+            return Ok(Some((id, FirstLook { facts, record, descriptor, shows_permissions, ctime_shows_changes })));
         }
         if self.generation_for(facts).is_none() {
             return Ok(None);
@@ -98,11 +111,31 @@ impl Volume {
             Some(bundle) => (Some(bundle.record), bundle.descriptor.filter(|_| !self.is_unix())),
             None => (self.records().read(fd, id)?, None),
         };
-        Ok(Some((id, FirstLook { facts, record, descriptor, ctime_shows_changes })))
+        let descriptor = descriptor.map(OnceLock::from).unwrap_or_default();
+        Ok(Some((id, FirstLook { facts, record, descriptor, shows_permissions, ctime_shows_changes })))
     }
 }
 
 impl Handle {
+    /// Moves the first look into a second handle. This one asks the mount from now on.
+    pub(crate) fn split_off_look(&mut self) -> Option<JustOpened> {
+        let first_look = Some(self.first_look.take()?);
+        Some(JustOpened(Handle { first_look, ..self.twin() }))
+    }
+
+    /// The security descriptor as of the first look. Only the first call reads it.
+    pub(crate) fn descriptor_of_look(&self, look: &FirstLook) -> Result<Vec<u8>> {
+        if let Some(descriptor) = look.descriptor.get() {
+            return Ok(descriptor.clone());
+        }
+        let descriptor = if self.volume.is_unix() && look.shows_permissions {
+            self.volume.unix_rights_with(&self.file, self.id, &look.facts)?.encode()
+        } else {
+            self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors)?
+        };
+        Ok(look.descriptor.get_or_init(|| descriptor).clone())
+    }
+
     /// The attributes for the answer to an open that the table has granted. If the client
     /// `uses_data`, the same refresh also serves its first read or write.
     #[doc(hidden)]
@@ -127,7 +160,7 @@ impl Handle {
                 };
                 item.fill(refresh, |known, facts| {
                     if is_unchanged(facts) {
-                        known.note_attributes(look.record, look.descriptor.as_deref());
+                        known.note_attributes(look.record, look.descriptor.get().map(Vec::as_slice));
                     }
                 })?
             }
@@ -137,10 +170,11 @@ impl Handle {
         Ok(self.stat_with(&facts, record))
     }
 
-    /// The attributes as of the first look. Only the cache of a FUSE daemon needs a further refresh.
-    pub(super) fn stat_of_look(&self, look: &FirstLook, cache: Cache) -> Result<Stat> {
+    /// The attributes as of the first look, and the `statx` that they come from. Only the cache of a
+    /// FUSE daemon needs a further refresh.
+    pub(crate) fn stat_of_look(&self, look: &FirstLook, cache: Cache) -> Result<(Stat, Statx)> {
         let facts = if cache == Cache::Daemon { self.refresh(&self.file)? } else { look.facts };
-        Ok(self.stat_with(&facts, look.record))
+        Ok((self.stat_with(&facts, look.record), facts))
     }
 
     fn stat_with(&self, facts: &Statx, record: Option<Record>) -> Stat {

@@ -62,10 +62,10 @@ impl Handle {
     /// What is kept with the file; empty if nothing is. A stream has what its file has.
     pub fn extra(&self, extra: Extra) -> Result<Vec<u8>> {
         match extra {
-            Extra::SecurityDescriptor => {
-                let seen = self.first_look.as_ref().and_then(|look| look.descriptor.clone());
-                seen.map_or_else(|| self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors), Ok)
-            }
+            Extra::SecurityDescriptor => match &self.first_look {
+                Some(look) => self.descriptor_of_look(look),
+                None => self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors),
+            },
             Extra::ExtendedAttributes | Extra::Maker => self.volume.extra(&self.file, self.id, extra),
         }
     }

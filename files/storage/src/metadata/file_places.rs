@@ -70,6 +70,8 @@ struct Journal {
     name: String,
     bytes: u64,
     begun: Instant,
+    /// The descriptor, until [`Volume::close_journal_of_places`].
+    file: Option<File>,
 }
 
 pub(super) fn name_hash(name: &Name) -> u64 {
@@ -89,6 +91,14 @@ fn age_of(name: &str) -> Duration {
         .nth(1)
         .and_then(|seconds| seconds.parse().ok())
         .map_or(Duration::ZERO, |at| now().saturating_sub(Duration::from_secs(at)))
+}
+
+impl Journal {
+    fn close(&mut self) {
+        if let Some(Err(error)) = self.file.take().map(mount::close) {
+            tracing::warn!(target: "smb_files::places", %error, "cannot store the records of NFS file handles; other nodes may not find these files by their handles");
+        }
+    }
 }
 
 impl Place {
@@ -183,9 +193,12 @@ impl Volume {
         if places.is_empty() {
             return Ok(());
         }
-        let finished = journal.take_if(|journal| journal.bytes >= JOURNAL_BYTES_MAX || journal.begun.elapsed() >= JOURNAL_AGE_MAX);
+        let mut finished =
+            journal.take_if(|journal| journal.bytes >= JOURNAL_BYTES_MAX || journal.begun.elapsed() >= JOURNAL_AGE_MAX);
+        finished.iter_mut().for_each(Journal::close);
         let is_new = journal.is_none();
-        let current = journal.get_or_insert_with(|| Journal { name: new_name("journal"), bytes: 0, begun: Instant::now() });
+        let current =
+            journal.get_or_insert_with(|| Journal { name: new_name("journal"), bytes: 0, begun: Instant::now(), file: None });
         let appended = self.append(current, &places);
         own.finished.lock().extend(finished.map(|journal| journal.name));
         drop(journal);
@@ -200,9 +213,31 @@ impl Volume {
         }
     }
 
+    /// Closes this node's journal in the background. `ceph-fuse` begins to store the records then.
+    pub(crate) fn close_journal_of_places(&self) {
+        let journal = &self.file_places().journal;
+        if journal.try_lock().is_some_and(|journal| journal.as_ref().is_some_and(|journal| journal.file.is_some())) {
+            let volume = self.clone();
+            self.threads().run_beside(move || volume.file_places().journal.lock().iter_mut().for_each(Journal::close));
+        }
+    }
+
     fn append(&self, journal: &mut Journal, places: &[Place]) -> Result<()> {
-        let (path, flags) =
-            (format!("{FOLDER}/{}", journal.name), OFlags::WRONLY | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC);
+        let file = journal.file.take().map_or_else(|| self.open_journal(&journal.name), Ok)?;
+        let bytes: Vec<u8> = places.iter().flat_map(Place::encode).collect();
+        sys::write_all_at(&file, &bytes, journal.bytes)?;
+        if self.mount().is_only_ceph() && self.cluster().is_some() {
+            journal.file = Some(file);
+        } else {
+            // Other cluster file systems show a write to other mounts only after the close.
+            mount::close(file)?;
+        }
+        journal.bytes += bytes.len() as u64;
+        Ok(())
+    }
+
+    fn open_journal(&self, name: &str) -> Result<File> {
+        let (path, flags) = (format!("{FOLDER}/{name}"), OFlags::WRONLY | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC);
         let create = || openat(self.hidden(), &path, flags, Mode::RUSR | Mode::WUSR);
         let mut file = create();
         if matches!(file, Err(Errno::NOENT)) {
@@ -210,11 +245,7 @@ impl Volume {
             hidden_folder::directory(self.hidden(), FOLDER)?;
             file = create();
         }
-        let (file, bytes) = (File::from(file?), places.iter().flat_map(Place::encode).collect::<Vec<u8>>());
-        sys::write_all_at(&file, &bytes, journal.bytes)?;
-        mount::close(file)?;
-        journal.bytes += bytes.len() as u64;
-        Ok(())
+        Ok(file?.into())
     }
 
     fn read_journal(&self, folder: &OwnedFd, name: &str) -> Result<Vec<Place>> {

@@ -21,8 +21,10 @@ use crate::handle::{Handle, Location};
 use crate::names::directory::open_directory;
 use crate::names::hidden_folder;
 use crate::names::name::Name;
-use crate::names::object::{Object, Special};
+use crate::names::object::{FoundObject, Object, Special};
+use crate::names::open::OpenMode;
 use crate::names::path::SmbPath;
+use crate::names::unopened::UnopenedFile;
 use crate::sys::{self, AtFlags, readlinkat, renameat, symlinkat, unlinkat};
 use crate::volume::Volume;
 
@@ -132,7 +134,7 @@ impl Volume {
     /// Opens a file, folder or special file whose place has been recorded. [`Error::NotFound`] if it is gone.
     pub fn open_by_id(&self, id: FileId) -> Result<Object> {
         if let Some(found) = if_there(self.open_recorded(id))? {
-            return Ok(found);
+            return Ok(found.object);
         }
         let root = self.root()?.id;
         // A read-only mount has no records. Most ids begin with the inode number.
@@ -150,7 +152,7 @@ impl Volume {
 
     /// Opens a file by its id, and does not search the volume. [`Error::NotFound`] if the file is not at its recorded place.
     #[doc(hidden)]
-    pub fn open_recorded(&self, id: FileId) -> Result<Object> {
+    pub fn open_recorded(&self, id: FileId) -> Result<FoundObject> {
         let root = self.root()?.id;
         let found = match self.open_linked(id, root)? {
             Some(found) => found,
@@ -159,14 +161,14 @@ impl Volume {
         if self.handle_index().with_time(id).is_some_and(|(_, written)| written + RENEWED_AFTER < now()) {
             self.record_entry(&found)?;
         }
-        Ok(found)
+        Ok(found.into())
     }
 
     /// Opens a file by the records in memory, or by links.
     fn open_linked(&self, id: FileId, root: FileId) -> Result<Option<Object>> {
         for from_disk in [false, true] {
             if let Some(path) = self.recorded_path(id, root, from_disk)?
-                && let Some(found) = if_there(self.open_exact(&path))?.filter(|found| found.id() == id)
+                && let Some(found) = if_there(self.open_exact_with(&path, OpenMode::BY_ID))?.filter(|found| found.id() == id)
             {
                 return Ok(Some(found));
             }
@@ -191,7 +193,7 @@ impl Volume {
                 }
             }
             if let Some(name) = name
-                && let Some(found) = if_there(folder.entry(&name))?.filter(|found| found.id() == id)
+                && let Some(found) = if_there(folder.open_entry(&name, OpenMode::BY_ID))?.filter(|found| found.id() == id)
             {
                 self.handle_index().put(id, IndexEntry { folder: place.folder, inode: place.inode, name }, place.written);
                 return Ok(Some(found));
@@ -245,7 +247,7 @@ impl Volume {
     }
 
     /// Removes the record of a file that has lost its last name.
-    pub(crate) fn forget_place(&self, id: FileId) {
+    pub(crate) fn forget_place(&self, id: FileId, kind: Kind) {
         if !self.handle_index().are_kept.load(Ordering::Relaxed) {
             return;
         }
@@ -253,7 +255,9 @@ impl Volume {
         if self.has_compact_places() {
             self.add_place(Place::deleted(id));
         }
-        let unlinked = match unlinkat(self.hidden(), record_of(id), AtFlags::empty()) {
+        // Few files still have a link, and `sweep_links` removes those that lead nowhere.
+        let may_have_link = kind == Kind::Directory || !self.has_compact_places();
+        let unlinked = match if may_have_link { unlinkat(self.hidden(), record_of(id), AtFlags::empty()) } else { Ok(()) } {
             Err(Errno::NOENT) => Ok(()),
             unlinked => unlinked.map_err(Error::from),
         };
@@ -351,6 +355,12 @@ impl Volume {
 }
 
 impl Handle {
+    /// Like [`note_place`](Handle::note_place), for a file of this folder that is not open.
+    #[doc(hidden)]
+    pub fn note_place_of(&self, name: &Name, file: &UnopenedFile) -> Result<()> {
+        self.volume.note_place((file.id, Kind::File), IndexEntry { folder: self.id, inode: file.inode(), name: name.clone() })
+    }
+
     /// Records the place of this file, so that every node can find it by its id. Its folder has to have a record.
     pub fn record_place(&self) -> Result<()> {
         self.note_place().and_then(|()| self.volume.save_places())

@@ -74,6 +74,11 @@ pub(crate) fn has_birth(facts: &Statx) -> bool {
     facts.stx_mask & StatxFlags::BTIME.bits() != 0
 }
 
+/// The uid, the gid, and the mode without the bits of the type.
+pub(crate) fn owners_and_mode(facts: &Statx) -> (u32, u32, u32) {
+    (facts.stx_uid, facts.stx_gid, u32::from(facts.stx_mode) & 0o7777)
+}
+
 /// The kind of thing.
 pub(crate) fn file_type(facts: &Statx) -> FileType {
     FileType::from_raw_mode(u32::from(facts.stx_mode))

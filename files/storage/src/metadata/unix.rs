@@ -192,10 +192,18 @@ impl UnixRights {
 impl Volume {
     /// Reads the permissions of an open file. A list that a client has set through a node replaces Samba's.
     pub(crate) fn unix_rights(&self, file: impl AsFd, id: FileId, is_synced: bool) -> Result<UnixRights> {
+        self.unix_rights_with(&file, id, &self.facts_for_rights(&file, is_synced)?)
+    }
+
+    fn facts_for_rights(&self, file: impl AsFd, is_synced: bool) -> Result<Statx> {
         let is_current = is_synced || self.mount().caches() == Caches::default();
-        let facts = if is_current { identity::facts(&file)? } else { identity::synced_facts(&file)? };
+        if is_current { identity::facts(file) } else { identity::synced_facts(file) }
+    }
+
+    /// Like [`unix_rights`](Volume::unix_rights), with the owners and the mode in `facts`.
+    pub(crate) fn unix_rights_with(&self, file: impl AsFd, id: FileId, facts: &Statx) -> Result<UnixRights> {
         let names = xattr::Names::of(&file)?;
-        let mut rights = UnixRights::of_host(&file, &facts, &names)?;
+        let mut rights = UnixRights::of_host(&file, facts, &names)?;
         let stamp = if names.has(STAMP_XATTR) { xattr::get(&file, STAMP_XATTR)? } else { None };
         if let Some(name) = self.acl_attribute_among(&names)
             && stamp.is_none()
@@ -243,8 +251,9 @@ impl Handle {
 
     fn change_rights(&self, is_synced: bool, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
         self.volume.refresh_rights(&self.file, self.kind, None, &self.late_errors)?;
-        let change = change(self.volume.unix_rights(&self.file, self.id, is_synced)?)?;
-        let changed = self.apply(&change, &identity::facts(&self.file)?, false);
+        let facts = self.volume.facts_for_rights(&self.file, is_synced)?;
+        let change = change(self.volume.unix_rights_with(&self.file, self.id, &facts)?)?;
+        let changed = self.apply(&change, &facts, false);
         self.volume.forget_attributes(self.id);
         // A change that has failed may have been made in part.
         changed.and(self.volume.note_rights_changed(&self.file, self.kind))?;

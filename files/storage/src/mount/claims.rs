@@ -4,6 +4,8 @@
 //! `asks-CLUSTER`, and a node that serves the share answers by deleting that file. So an idle
 //! cluster writes nothing, and no clocks are compared. The node lists the folder, because GlusterFS
 //! caches lookups and no listings.
+//!
+//! A cluster that may take long to answer says so with a file `slow-CLUSTER`.
 
 use std::os::fd::OwnedFd;
 use std::path::Path;
@@ -12,14 +14,17 @@ use rustix::io::Errno;
 
 use crate::data::flush::sync_folder;
 use crate::error::Result;
+use crate::metadata::identity;
+use crate::mount::Mount;
 use crate::names::directory::open_directory;
 use crate::names::entries::look_up_again;
 use crate::names::hidden_folder::{self, HIDDEN};
 use crate::names::name::Name;
-use crate::sys::{self, AtFlags, unlinkat};
+use crate::sys::{self, AtFlags, CWD, StatxFlags, unlinkat};
 use crate::volume::open_root;
 
 const CLUSTERS: &str = "clusters";
+const SLOW_PREFIX: &str = "slow-";
 
 /// The kinds of marker file that a cluster puts into a share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,6 +46,27 @@ impl Claim {
 pub struct Claims {
     folder: OwnedFd,
     names: Vec<String>,
+}
+
+/// The inode and the change time of the folder that has a share's claims.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClaimsVersion {
+    device: (u32, u32),
+    inode: u64,
+    changed: i64,
+}
+
+impl ClaimsVersion {
+    /// Reads the version with one call. None if the mount may show an old change time.
+    pub fn of(share: &Path, mount: &Mount) -> Result<Option<ClaimsVersion>> {
+        if mount.is_remote() && !mount.is_of_ceph() {
+            return Ok(None);
+        }
+        let facts = sys::statx(CWD, share.join(HIDDEN).join(CLUSTERS), AtFlags::empty(), StatxFlags::INO | StatxFlags::CTIME)?;
+        let device = (facts.stx_dev_major, facts.stx_dev_minor);
+        Ok(Some(ClaimsVersion { device, inode: facts.stx_ino, changed: identity::nanoseconds(facts.stx_ctime) }))
+    }
 }
 
 impl Claims {
@@ -72,16 +98,39 @@ impl Claims {
 
     /// Adds a claim, and reads all again. Of two clusters that do so at once, one sees the other's.
     pub fn add(&mut self, claim: Claim, cluster: &str) -> Result<()> {
-        hidden_folder::replace(&self.folder, &[claim.prefix(), cluster].concat(), &[], false)?;
+        self.add_file(&[claim.prefix(), cluster].concat())
+    }
+
+    /// True if a cluster has said that it may take long to answer.
+    #[doc(hidden)]
+    pub fn is_slow(&self, cluster: &str) -> bool {
+        self.names.iter().any(|name| name.strip_prefix(SLOW_PREFIX) == Some(cluster))
+    }
+
+    /// Tells other clusters that this one may take long to answer.
+    #[doc(hidden)]
+    pub fn mark_as_slow(&mut self, cluster: &str) -> Result<()> {
+        self.add_file(&[SLOW_PREFIX, cluster].concat())
+    }
+
+    fn add_file(&mut self, name: &str) -> Result<()> {
+        hidden_folder::replace(&self.folder, name, &[], false)?;
         sync_folder(&self.folder)?;
         self.list()
     }
 
     /// Removes a claim, if it is there.
     pub fn remove(&self, claim: Claim, cluster: &str) -> Result<()> {
-        let name = [claim.prefix(), cluster].concat();
+        self.remove_file(&[claim.prefix(), cluster].concat())?;
+        if claim == Claim::Serves && self.is_slow(cluster) {
+            self.remove_file(&[SLOW_PREFIX, cluster].concat())?;
+        }
+        Ok(())
+    }
+
+    fn remove_file(&self, name: &str) -> Result<()> {
         look_up_again(&self.folder, &Name::exact(name.as_bytes())?);
-        match unlinkat(&self.folder, &name, AtFlags::empty()) {
+        match unlinkat(&self.folder, name, AtFlags::empty()) {
             Ok(()) | Err(Errno::NOENT) => Ok(()),
             Err(errno) => Err(errno.into()),
         }

@@ -107,7 +107,7 @@ impl Handle {
         };
         match folder {
             Err(Error::PathNotFound) => Ok(self.volume.root_fd().try_clone()?),
-            folder => Ok(folder?.fd.try_clone()?),
+            folder => Ok(folder?.fd.try_clone()?.into()),
         }
     }
 

@@ -1,6 +1,7 @@
 //! One directory of the host, and how an entry of it is found.
 
 use std::ffi::CStr;
+use std::fs::File;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 
@@ -32,9 +33,11 @@ const SCAN_BYTES: (u64, u64) = (8 << 10, 64 << 10);
 /// An open directory of the host.
 #[derive(Debug)]
 pub(crate) struct Directory {
-    pub(crate) fd: Arc<OwnedFd>,
+    pub(crate) fd: Arc<File>,
     /// Which one.
     pub(crate) id: FileId,
+    /// The inode number. None on a file system that is mounted below the share.
+    pub(crate) inode: Option<u64>,
     /// Whether it is the top of the share.
     top: bool,
     /// The security descriptors that are kept with the directories on the way to it and with itself, from the root of the share on. Empty if
@@ -52,13 +55,19 @@ impl AsFd for Directory {
 impl Directory {
     /// Takes over an open directory: the top of the share, or one below.
     pub(crate) fn new(fd: OwnedFd, top: bool, volume: &Volume) -> Result<Directory> {
-        let id = volume.id_of(&fd, &identity::facts(&fd)?)?;
-        Ok(Directory::known(Arc::new(fd), id, top, volume))
+        let facts = identity::facts(&fd)?;
+        Directory::with_facts(fd, &facts, top, volume)
+    }
+
+    fn with_facts(fd: OwnedFd, facts: &Statx, top: bool, volume: &Volume) -> Result<Directory> {
+        let id = volume.id_of(&fd, facts)?;
+        let inode = volume.is_on_top_device(facts).then_some(facts.stx_ino);
+        Ok(Directory::known(Arc::new(fd.into()), id, inode, top, volume))
     }
 
     /// Takes over an open directory whose id is known.
-    pub(crate) fn known(fd: Arc<OwnedFd>, id: FileId, top: bool, volume: &Volume) -> Directory {
-        Directory { fd, id, top, descriptors: Vec::new(), volume: volume.clone() }
+    pub(crate) fn known(fd: Arc<File>, id: FileId, inode: Option<u64>, top: bool, volume: &Volume) -> Directory {
+        Directory { fd, id, inode, top, descriptors: Vec::new(), volume: volume.clone() }
     }
 
     pub(crate) fn cached(&self) -> Option<Arc<Item>> {
@@ -224,28 +233,42 @@ impl Directory {
             return Err(Error::PathNotFound);
         }
         let Some(item) = self.cached() else { return self.open_folder(name) };
-        if let Some(OpenFolder { fd, id, name: Some(name), .. }) = item.facts().names.folder(name) {
-            return Ok((Directory::known(fd, id, false, &self.volume), name));
+        if let Some(OpenFolder { fd, id, inode, name: Some(name), .. }) = item.facts().names.folder(name) {
+            return Ok((Directory::known(fd, id, inode, false, &self.volume), name));
         }
         item.fill(
             || self.open_folder(name),
             |facts, (folder, actual)| {
                 // A short name can come to mean another folder without any change to this one.
-                if let Some(kept) =
-                    OpenFolder::new(&folder.fd, folder.id, Some(actual.clone())).filter(|_| name.same(actual.as_str()))
-                {
+                if let Some(kept) = OpenFolder::new(folder, Some(actual.clone())).filter(|_| name.same(actual.as_str())) {
                     facts.names.keep_folder(name, kept);
                 }
             },
         )
     }
 
+    /// The folder with exactly this name, if the node's cache keeps it open. It makes no call to the
+    /// mount.
+    pub(crate) fn kept_folder(&self, name: &Name) -> Option<Directory> {
+        let kept = self.cached()?.facts().names.folder(name)?;
+        (kept.name.as_ref() == Some(name)).then(|| Directory::known(kept.fd, kept.id, kept.inode, false, &self.volume))
+    }
+
+    /// Opens the folder that a lookup has just found, through the node's cache. None in any other
+    /// case, and after an error: the caller then opens the entry itself, which reports the error.
+    pub(crate) fn enter_found(&self, name: &Name, facts: &Statx) -> Option<Directory> {
+        if identity::file_type(facts) != FileType::Directory || self.cached().is_none() {
+            return None;
+        }
+        let (folder, actual) = self.enter(name).ok()?;
+        (actual == *name && folder.inode == Some(facts.stx_ino)).then_some(folder)
+    }
+
     /// Takes over an open folder of this one. An unfinished folder counts as missing, because it
     /// lacks the ACL that limits and passes on the rights inside it.
     fn finished_child(&self, fd: OwnedFd) -> Result<Directory> {
         let facts = identity::facts(&fd)?;
-        let id = self.volume.id_of(&fd, &facts)?;
-        let child = Directory::known(Arc::new(fd), id, false, &self.volume);
+        let child = Directory::with_facts(fd, &facts, false, &self.volume)?;
         if child.is_unfinished(&facts)? && self.volume.knows_unfinished_files() { Err(Error::PathNotFound) } else { Ok(child) }
     }
 
@@ -349,7 +372,7 @@ fn find_with(
 ///
 /// A client that makes a file waits for this, so entries are compared where the host put them. `note` is given each.
 fn scan(
-    directory: &OwnedFd,
+    directory: &impl AsFd,
     name: &Name,
     parse: fn(&str) -> Result<Name>,
     mut note: impl FnMut(&CStr, Inode),

@@ -17,7 +17,7 @@ use super::hidden_folder;
 use super::name::Name;
 use crate::error::{Error, Result};
 use crate::metadata::identity;
-use crate::mount::{Cache, Mount};
+use crate::mount::{Cache, Caches, Mount};
 use crate::mutation::Mutation;
 use crate::sys::{self, AtFlags, Statx, StatxAttributes, XattrFlags, fsetxattr, lgetxattr, linkat, renameat};
 
@@ -46,6 +46,16 @@ impl Mount {
         // On `ceph-fuse` each lookup reaches the daemon, and its reply has the attributes.
         let is_ceph_fuse = self.is_only_ceph() && !self.coherent;
         if is_ceph_fuse { identity::unsynced_facts_at(directory, name) } else { identity::facts_at(directory, name) }
+    }
+
+    /// The attributes of an entry, past the kernel's cache.
+    pub(crate) fn refreshed_entry(&self, directory: impl AsFd, name: &Name) -> Result<Statx> {
+        // A forced refresh would make the kernel's CephFS client ask the metadata server.
+        if self.caches() == Caches::default() {
+            identity::facts_at(directory, name)
+        } else {
+            identity::synced_facts_at(directory, name)
+        }
     }
 
     /// True if another node's mount may keep a name after it has gone.

@@ -7,6 +7,7 @@ use super::listing::Entry;
 use super::name::Name;
 use super::object::Special;
 use super::open::kind_of;
+use super::unopened::UnopenedFile;
 use crate::cluster::Term;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
@@ -107,17 +108,13 @@ impl Listed {
             let facts = identity::facts_at(&folder.file, name).ok().filter(is_it)?;
             let (id, item) = volume.cached_inode(&facts)?;
             let record = item.facts().current_record(cache)?;
-            Some((id, facts, record))
+            Some(UnopenedFile::new(volume, name, id, &facts, record))
         });
-        let (id, facts, record) = cached.flatten().or_else(|| {
-            let facts = self.inode.and_then(|_| identity::synced_facts_at(&folder.file, name).ok()).filter(is_it)?;
-            let path = entries::path_of(&folder.file).join(name.on_host());
-            let (id, bundle) = volume.current_id_at(&path, &facts).ok()??;
-            let record = if let Some(bundle) = bundle { Some(bundle.record) } else { volume.records().read_at(&path)? };
-            Some((id, facts, record))
-        })?;
-        let record = record.unwrap_or_else(|| volume.default_record(Kind::File, &facts));
-        let stat = volume.stat_by_name(Stat::new(Kind::File, &volume.mount().for_clients(facts), Some(&record)), Some(name));
-        Some(Entry { name: name.as_str().to_owned(), id, stat })
+        let read = || {
+            let listed_inode = self.inode?;
+            folder.read_unopened(name).filter(|file| file.inode() == listed_inode)
+        };
+        let file = cached.flatten().or_else(read)?;
+        Some(Entry { name: name.as_str().to_owned(), id: file.id, stat: file.stat })
     }
 }

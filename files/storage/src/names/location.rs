@@ -102,7 +102,8 @@ impl Handle {
         if self.kind() != Kind::Directory {
             return Err(Error::NotDirectory);
         }
-        Ok(Directory::known(Arc::new(self.file.try_clone()?.into()), self.id, self.location().names.is_empty(), &self.volume))
+        let is_top = self.location().names.is_empty();
+        Ok(Directory::known(Arc::clone(self.file.first_descriptor()), self.id, self.inode, is_top, &self.volume))
     }
 
     /// The directory and the name that the file has now, opened anew. The names are those under which it was last, or if these mean

@@ -1,6 +1,6 @@
 //! A name in a folder, and the entry that has it. A change of names checks under the folder's lock that they still belong together.
 
-use std::os::fd::OwnedFd;
+use std::fs::File;
 use std::sync::Arc;
 
 use lease::FileId;
@@ -39,7 +39,7 @@ pub enum Named<'a> {
 /// The folders whose entries a call has changed.
 #[doc(hidden)]
 #[derive(Debug, Default)]
-pub struct ChangedFolders(pub(crate) Vec<Arc<OwnedFd>>);
+pub struct ChangedFolders(pub(crate) Vec<Arc<File>>);
 
 /// Says whether the node may still change files. A change asks right before its system call, since it may have waited for a lock.
 #[doc(hidden)]

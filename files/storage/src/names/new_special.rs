@@ -127,7 +127,7 @@ impl Volume {
         }
         parent.added(name, inode);
         match old {
-            Named::File(handle) => self.after_unlink(&handle.file, handle.id),
+            Named::File(handle) => self.after_unlink(&handle.file, handle.id, handle.kind),
             Named::Special(special) => self.after_unlink_special(special),
         }
         Ok(ChangedFolders::of(&[&parent]))

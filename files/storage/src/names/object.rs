@@ -13,6 +13,7 @@ use super::open::OpenMode;
 use super::path::SmbPath;
 use super::rename::Relocation;
 use crate::error::{Error, Result};
+use crate::handle::first_look::JustOpened;
 use crate::handle::{Handle, Location, Times, timespec};
 use crate::metadata::identity;
 use crate::metadata::stat::{Kind, Stat};
@@ -27,6 +28,23 @@ pub enum Object {
     File(Box<Handle>),
     /// Anything else.
     Special(Box<Special>),
+}
+
+/// An entry that was opened for a client's request.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct FoundObject {
+    /// The entry. It asks the mount at each call.
+    pub object: Object,
+    /// The same file, which answers with the metadata that the node has read when it opened the file.
+    pub just_opened: Option<JustOpened>,
+}
+
+impl From<Object> for FoundObject {
+    fn from(mut object: Object) -> FoundObject {
+        let just_opened = if let Object::File(handle) = &mut object { handle.split_off_look() } else { None };
+        FoundObject { object, just_opened }
+    }
 }
 
 /// The kinds of special files.
@@ -84,7 +102,7 @@ impl Volume {
         self.open_exact_with(path, OpenMode::default())
     }
 
-    pub(super) fn open_exact_with(&self, path: &SmbPath, opening: OpenMode) -> Result<Object> {
+    pub(crate) fn open_exact_with(&self, path: &SmbPath, opening: OpenMode) -> Result<Object> {
         match self.parent_of(path, false)? {
             Some((parent, names, name)) => self.open_in_folder(&parent, &names, name, opening),
             None => Ok(Object::File(Box::new(self.open_file(path, false)?))),
@@ -106,20 +124,27 @@ impl Volume {
         if parent.hides(name) {
             return Err(Error::NotFound);
         }
-        let object_of = |opened| {
-            let place = Location { parent: parent.id, names: [names, std::slice::from_ref(name)].concat() };
-            Ok(Object::File(Box::new(Handle {
-                above: parent.descriptors.clone(),
-                ..opening.make_handle(self.clone(), opened, place)?
-            })))
-        };
-        match parent.open_cached_file(name, opening.needs_write_access(self)).map(object_of) {
+        let place = || Location { parent: parent.id, names: [names, std::slice::from_ref(name)].concat() };
+        let object_of = |handle| Object::File(Box::new(Handle { above: parent.descriptors.clone(), ..handle }));
+        let of_folder = |folder| object_of(Handle::of_folder(self.clone(), folder, place()));
+        let of_opened = |opened| opening.make_handle(self.clone(), opened, place()).map(object_of);
+        if opening.knows_id
+            && let Some(folder) = parent.kept_folder(name)
+        {
+            return Ok(of_folder(folder));
+        }
+        match parent.open_cached_file(name, opening.needs_write_access(self)).map(of_opened) {
             None | Some(Err(Error::NotFound)) => {}
             Some(opened) => return opened,
         }
-        let open = |facts: Statx| match Special::of_entry(parent, names, name, &facts)? {
-            Some(special) => Ok(Object::Special(Box::new(special))),
-            None => object_of(directory::open_entry(parent, name, identity::file_type(&facts), opening.needs_write_access(self))?),
+        let open = |facts: Statx| {
+            if let Some(special) = Special::of_entry(parent, names, name, &facts)? {
+                return Ok(Object::Special(Box::new(special)));
+            }
+            if let Some(folder) = parent.enter_found(name, &facts) {
+                return Ok(of_folder(folder));
+            }
+            of_opened(directory::open_entry(parent, name, identity::file_type(&facts), opening.needs_write_access(self))?)
         };
         unless_replaced(parent, || parent.entry(name), open)
     }
@@ -272,9 +297,20 @@ impl Special {
 impl Handle {
     /// The entry of this folder with exactly this name. The handle must not have [forgotten](Handle::forget_above) the folders above it.
     pub fn entry(&self, name: &Name) -> Result<Object> {
+        self.open_entry(name, OpenMode::default())
+    }
+
+    /// Like [`entry`](Handle::entry), for a caller that needs the entry's metadata next.
+    #[doc(hidden)]
+    pub fn entry_for_request(&self, name: &Name) -> Result<FoundObject> {
+        self.want_names();
+        Ok(self.open_entry(name, OpenMode::BY_NAME)?.into())
+    }
+
+    pub(crate) fn open_entry(&self, name: &Name, opening: OpenMode) -> Result<Object> {
         let mut folder = self.as_directory()?;
         folder.descriptors = self.with_above()?;
-        self.volume.open_in_folder(&folder, &self.location().names, name, OpenMode::default())
+        self.volume.open_in_folder(&folder, &self.location().names, name, opening)
     }
 
     /// The host's spelling of the entry that a client without POSIX means by this name.
@@ -310,13 +346,12 @@ impl Handle {
     /// The attributes for an NFS client, with the host's uid, gid and mode. It takes one call to the storage.
     #[doc(hidden)]
     pub fn stat_as_on_host(&self) -> Result<(Stat, (u32, u32, u32))> {
-        let (stat, facts) = self.volume.stat_and_facts(&self.file, (self.id, self.kind), self.mount_cache(), &self.late_errors)?;
+        let (stat, facts) = match &self.first_look {
+            Some(look) => self.stat_of_look(look, self.mount_cache())?,
+            None => self.volume.stat_and_facts(&self.file, (self.id, self.kind), self.mount_cache(), &self.late_errors)?,
+        };
         let stat = self.volume.stat_by_name(stat, self.location.lock().last_name());
-        // An SMB client can set the change time, and must not hide a write from the caches of NFS clients by that.
-        let on_host = crate::metadata::stat::time_of(facts.stx_ctime);
-        let changed = if stat.changed <= std::time::SystemTime::now() { on_host.max(stat.changed) } else { on_host };
-        let links = if self.kind == Kind::Directory { facts.stx_nlink } else { stat.links };
-        Ok((Stat { links, changed, ..stat }, (facts.stx_uid, facts.stx_gid, u32::from(facts.stx_mode) & 0o7777)))
+        Ok((stat.as_on_host(&facts), identity::owners_and_mode(&facts)))
     }
 
     /// Has the node ask in the background for the promise of this folder's names, if it caches on this mount.

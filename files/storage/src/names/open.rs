@@ -116,7 +116,7 @@ impl Volume {
     #[doc(hidden)]
     pub fn open_for_access(&self, path: &SmbPath, case: Case, writes: bool) -> Result<JustOpened> {
         let is_file_itself = path.stream_name().is_none();
-        let opening = OpenMode { writes: writes && is_file_itself, takes_first_look: is_file_itself };
+        let opening = OpenMode { writes: writes && is_file_itself, takes_first_look: is_file_itself, ..OpenMode::default() };
         match case {
             Case::Ignored => self.open_path(path, opening).map(JustOpened),
             Case::Exact => match self.open_exact_with(path, opening)? {
@@ -144,15 +144,11 @@ impl Volume {
         let Some((parent, names, name)) = self.parent_of(path, follow)? else {
             let root = self.root()?;
             let place = Location { parent: root.id, names: Vec::new() };
-            let opened = OpenEntry::new(directory::open_directory(&root, ".")?, true)?;
-            return Ok(Handle {
-                above: self.above_root(),
-                ..Handle::with_id(self.clone(), opened, (root.id, Kind::Directory), place)
-            });
+            return Ok(Handle { above: self.above_root(), ..Handle::of_folder(self.clone(), root, place) });
         };
+        let place_of = |name: Name| Location { parent: parent.id, names: [&names[..], &[name]].concat() };
         let handle_of = |name: Name, opened| {
-            let handle =
-                opening.make_handle(self.clone(), opened, Location { parent: parent.id, names: [&names[..], &[name]].concat() })?;
+            let handle = opening.make_handle(self.clone(), opened, place_of(name))?;
             Ok(Handle { above: parent.descriptors.clone(), ..handle })
         };
         match parent.open_cached_file(name, opening.needs_write_access(self)).map(|opened| handle_of(name.clone(), opened)) {
@@ -163,6 +159,9 @@ impl Volume {
             if follow && let Some(target) = self.follow(&parent, &name, &facts)? {
                 return Ok(target);
             }
+            if let Some(folder) = parent.enter_found(&name, &facts) {
+                return Ok(Handle { above: parent.descriptors.clone(), ..Handle::of_folder(self.clone(), folder, place_of(name)) });
+            }
             let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), opening.needs_write_access(self))?;
             handle_of(name, opened)
         };
@@ -172,14 +171,21 @@ impl Volume {
 
 /// How the node opens a file.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct OpenMode {
-    /// The caller expects to change the data. OpenMode for writing at once saves a second open.
+pub(crate) struct OpenMode {
+    /// The caller expects to change the data. Opening for writing at once saves a second open.
     writes: bool,
     /// The caller needs the file's metadata next.
     takes_first_look: bool,
+    /// The caller compares the id, so a folder that the node keeps open needs no lookup of its name.
+    pub(super) knows_id: bool,
 }
 
 impl OpenMode {
+    /// For a request that names its file in a folder.
+    pub(crate) const BY_NAME: OpenMode = OpenMode { writes: false, takes_first_look: true, knows_id: false };
+    /// For a request that names its file by an id.
+    pub(crate) const BY_ID: OpenMode = OpenMode { knows_id: true, ..OpenMode::BY_NAME };
+
     /// True if the descriptor has to be open for writing. A needless writer would make CephFS take
     /// the caches of all mounts away, and would keep the host from running the file.
     pub(super) fn needs_write_access(self, volume: &Volume) -> bool {

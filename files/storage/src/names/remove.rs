@@ -11,6 +11,7 @@ use super::location::until_not_moved;
 use super::name::Name;
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
 use super::object::Special;
+use crate::data::host_file::HostFile;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::identity;
@@ -18,6 +19,16 @@ use crate::metadata::stat::{Kind, Stat};
 use crate::mount::Cache;
 use crate::sys::{AtFlags, FileType, Statx, unlinkat};
 use crate::volume::Volume;
+
+/// An open file or folder that loses a name.
+#[derive(Debug, Clone)]
+pub(super) struct Unlinked {
+    pub(super) file: Arc<HostFile>,
+    pub(super) id: FileId,
+    pub(super) kind: Kind,
+    /// The number of its names before it loses this one.
+    pub(super) links: u32,
+}
 
 impl Handle {
     /// Deletes what the handle is of: the name of its file or directory, or the stream. Whoever has it open goes on with it.
@@ -46,7 +57,7 @@ impl Handle {
             permitted(permit)?;
             self.unlink_stream()?;
             let folder = self.volume.stream_directory(self.id)?.map_or_else(|| self.volume.streams().try_clone(), Ok)?;
-            return Ok(ChangedFolders(vec![folder.into()]));
+            return Ok(ChangedFolders(vec![Arc::new(folder.into())]));
         }
         until_not_moved(|| {
             let (parent, name) = self.locate_as_cached()?;
@@ -93,19 +104,27 @@ impl Volume {
         parent.removed(name);
         self.mount().note_folder_changed(parent);
         match entry {
-            Named::File(handle) if self.mount().is_only_ceph() && (links == 1 || handle.kind == Kind::Directory) => {
-                self.after_last_unlink_on_ceph(handle);
+            Named::File(handle) => {
+                self.tidy_after_unlink(&Unlinked { file: Arc::clone(&handle.file), id: handle.id, kind: handle.kind, links });
             }
-            Named::File(handle) => self.after_unlink(&handle.file, handle.id),
             Named::Special(special) => self.after_unlink_special(special),
         }
         lock.finish();
         Ok(ChangedFolders::of(&[parent]))
     }
 
+    /// Removes what belongs to a file, if the name that it has just lost was its last.
+    pub(super) fn tidy_after_unlink(&self, unlinked: &Unlinked) {
+        if self.mount().is_only_ceph() && (unlinked.links == 1 || unlinked.kind == Kind::Directory) {
+            self.after_last_unlink_on_ceph(unlinked.clone());
+        } else {
+            self.after_unlink(&unlinked.file, unlinked.id, unlinked.kind);
+        }
+    }
+
     pub(crate) fn after_unlink_special(&self, special: &Special) {
         if special.stat.links <= 1 {
-            self.forget_place(special.id);
+            self.forget_place(special.id, Kind::File);
         }
     }
 
@@ -118,12 +137,12 @@ impl Volume {
     }
 
     /// A name of an open file was deleted: if it was the last, what belongs to the file goes with it.
-    pub(crate) fn after_unlink(&self, file: &File, id: FileId) {
+    pub(crate) fn after_unlink(&self, file: &File, id: FileId, kind: Kind) {
         self.forget_attributes(id);
         // The mount may not know yet that the file has lost a link.
         self.note_change(id, |facts| facts.refreshed = Cache::Coherent);
         let tidy = move |volume: &Volume| {
-            volume.forget_place(id);
+            volume.forget_place(id, kind);
             volume.remove_belongings(id).unwrap_or_else(|error| warn_of_leftovers(id, error));
         };
         match self.bury(file) {
@@ -140,13 +159,14 @@ impl Volume {
 
     /// Tidies up after a file that had one name before its unlink. A `statx` of the deleted file
     /// would go to the metadata server, so the node makes one only before it removes streams.
-    fn after_last_unlink_on_ceph(&self, handle: &Handle) {
-        let (volume, file, id) = (self.clone(), Arc::clone(&handle.file), handle.id);
+    fn after_last_unlink_on_ceph(&self, unlinked: Unlinked) {
+        let Unlinked { file, id, kind, .. } = unlinked;
+        let volume = self.clone();
         self.forget_attributes(id);
         self.threads().run_beside(move || match volume.stream_directory(id) {
-            Ok(Some(_)) => volume.after_unlink(&file, id),
+            Ok(Some(_)) => volume.after_unlink(&file, id, kind),
             Ok(None) => {
-                volume.forget_place(id);
+                volume.forget_place(id, kind);
                 volume.forget_claim(id);
             }
             Err(error) => warn_of_leftovers(id, error),

@@ -1,7 +1,7 @@
 //! Giving a file another name, or one more.
 
-use std::fs::File;
 use std::os::fd::AsFd;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use lease::FileId;
@@ -11,18 +11,20 @@ use super::create::no_parent;
 use super::directory::{self, Directory, OpenEntry};
 use super::hidden_folder;
 use super::location::until_not_moved;
-use super::name::{Case, Name};
+use super::name::Name;
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
 use super::object::Special;
 use super::path::SmbPath;
+use super::remove::Unlinked;
 use crate::cache::cached_names::Inode;
 use crate::cache::name_cache::Changing;
+use crate::data::host_file::HostFile;
 use crate::error::{Error, Result};
 use crate::handle::{Handle, Location};
 use crate::metadata::identity;
 use crate::metadata::stat::Kind;
 use crate::mount::Mount;
-use crate::sys::{AtFlags, RenameFlags, linkat, renameat, renameat_with, unlinkat};
+use crate::sys::{AtFlags, RenameFlags, Statx, linkat, renameat, renameat_with, unlinkat};
 use crate::volume::Volume;
 
 /// A rename or a link, with the entries that the node has found for it.
@@ -60,7 +62,7 @@ enum Occupant {
 
 enum Replaced {
     /// It is open, so that it is known when its last name has gone.
-    File(File, FileId),
+    File(Unlinked),
     Special(Box<Special>),
 }
 
@@ -131,7 +133,12 @@ impl Volume {
         let lock = lock_both(&source, &target.parent)?;
         let inode = Inode::of(&entry.check_at(&source, old)?);
         let occupant = self.occupant(entry, &target, Some((&source, old)), planned)?;
-        let (mount, is_free) = (self.mount(), matches!(occupant, Occupant::None));
+        let mount = self.mount();
+        let changes_only_both_names = match &occupant {
+            Occupant::None => true,
+            Occupant::Other(name, _) => name == target.name,
+            Occupant::OtherCase | Occupant::Itself(_) => false,
+        };
         let note = |place| if let Named::File(handle) = entry { mount.note_name(&handle.file, place) } else { Ok(()) };
         note(Some((target.parent.id, target.name)))?;
         let renamed =
@@ -152,7 +159,7 @@ impl Volume {
         }
         self.note_move((entry.id(), entry.kind()), inode.number, &target.location());
         // Any other rename may have changed a third name.
-        if is_free {
+        if changes_only_both_names {
             lock.finish();
         }
         Ok(ChangedFolders::of(&[&target.parent, &source]))
@@ -206,7 +213,7 @@ impl Volume {
 
     fn after_replacing(&self, replaced: &Replaced) {
         match replaced {
-            Replaced::File(file, id) => self.after_unlink(file, *id),
+            Replaced::File(file) => self.tidy_after_unlink(file),
             Replaced::Special(special) => self.after_unlink_special(special),
         }
     }
@@ -233,15 +240,7 @@ impl Volume {
         source: Option<(&Directory, &Name)>,
         planned: &Relocation,
     ) -> Result<Occupant> {
-        if planned.replaces.is_some() {
-            // A program on the host may have put another file there, which the rename would destroy.
-            target.parent.forget_names();
-        }
-        let case = if planned.posix { Case::Exact } else { Case::Ignored };
-        let Some((name, facts)) = target.parent.taken_by(target.name, case)? else {
-            target.parent.clear(target.name)?;
-            return target.parent.check_still_free(target.name).map(|()| Occupant::None);
-        };
+        let Some((name, facts)) = target.find(planned)? else { return Ok(Occupant::None) };
         let special = if planned.posix { Special::of_entry(&target.parent, &[], &name, &facts)? } else { None };
         let id = special.as_ref().map_or_else(|| self.id_at(&target.parent, &name, &facts), |special| Ok(Some(special.id)))?;
         if id == Some(entry.id()) {
@@ -259,16 +258,37 @@ impl Volume {
         }
         let OpenEntry { fd, facts, .. } =
             directory::open_entry(&target.parent, &name, identity::file_type(&facts), self.mount().refreshes_by_writing())?;
-        if !planned.posix && [super::open::kind_of(&facts)?, entry.kind()].contains(&Kind::Directory) {
+        let kind = super::open::kind_of(&facts)?;
+        if !planned.posix && [kind, entry.kind()].contains(&Kind::Directory) {
             return Err(Error::AccessDenied);
         }
-        let file = File::from(fd);
+        let file = Arc::new(HostFile::new(fd, self));
         self.before_unlink(&file, || self.mount().refresh(&file))?;
-        Ok(Occupant::Other(name, Replaced::File(file, id)))
+        Ok(Occupant::Other(name, Replaced::File(Unlinked { file, id, kind, links: facts.stx_nlink })))
     }
 }
 
 impl Target<'_> {
+    /// The entry that has the name. If none has it, the mount is ready to give the name away.
+    fn find(&self, planned: &Relocation) -> Result<Option<(Name, Statx)>> {
+        let Target { parent, name, .. } = self;
+        if planned.posix || planned.replaces.is_some() {
+            // A program on the host may have put another file there, which the rename would destroy.
+            match parent.entry_now(name) {
+                Ok(facts) => return Ok(Some(((*name).clone(), facts))),
+                Err(Error::NotFound) if planned.posix => return parent.clear(name).map(|()| None),
+                Err(Error::NotFound) => parent.forget_names(),
+                Err(error) => return Err(error),
+            }
+        }
+        let found = parent.find(name)?;
+        if found.is_none() {
+            parent.clear(name)?;
+            parent.check_still_free(name)?;
+        }
+        Ok(found)
+    }
+
     fn location(&self) -> Location {
         let mut names = self.above.clone();
         names.push(self.name.clone());

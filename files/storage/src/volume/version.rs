@@ -55,6 +55,7 @@ impl Volume {
             host_view: self.host_view(),
             acl_attribute: self.0.acl_attribute.clone(),
             failed_write_backs: 0.into(),
+            was_used: false.into(),
         })))
     }
 

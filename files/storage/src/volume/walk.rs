@@ -23,12 +23,12 @@ impl Volume {
         let id = *self.0.root_id.lock();
         let item = id.and_then(|id| self.cached(id, Kind::Directory));
         if let Some(root) = item.as_ref().and_then(|item| item.facts().names.itself.clone()) {
-            return Ok(Directory::known(root.fd, root.id, true, self));
+            return Ok(Directory::known(root.fd, root.id, root.inode, true, self));
         }
         let root = Directory::new(directory::open_directory(&self.0.root, ".")?, true, self)?;
         *self.0.root_id.lock() = Some(root.id);
         if let Some((item, kept)) =
-            item.filter(|_| id == Some(root.id)).and_then(|item| Some((item, OpenFolder::new(&root.fd, root.id, None)?)))
+            item.filter(|_| id == Some(root.id)).and_then(|item| Some((item, OpenFolder::new(&root, None)?)))
         {
             item.facts().names.itself.get_or_insert(kept);
         }

@@ -5,11 +5,17 @@ use std::time::SystemTime;
 use files::{Attributes, Caller, Kind, Open, Times};
 
 use crate::ntstatus::status;
+use crate::session::{ClientKind, Session};
 use crate::wire::create::FileAttributes;
 use crate::wire::info::file::Basic;
 use crate::wire::{FileTime, NtStatus};
 
-pub(super) async fn set(caller: &mut Caller<'_>, open: &Open, asked: Basic) -> Result<(), NtStatus> {
+pub(super) async fn set(caller: &mut Caller<'_>, session: &Session, open: &Open, mut asked: Basic) -> Result<(), NtStatus> {
+    // Linux adds its present time as the change time whenever it sets the time of the last write. The
+    // host sets the change time then anyway. Storing the client's would take a lock from the table.
+    if session.client_traits.kind() == ClientKind::Linux && time(asked.last_write_time)?.is_some() {
+        asked.change_time = FileTime::KEEP;
+    }
     let attributes = attributes(asked.attributes, open)?;
     let times = Times {
         created: time(asked.creation_time)?,

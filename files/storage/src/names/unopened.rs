@@ -1,0 +1,72 @@
+//! Reads the metadata of a plain file by its name. A listing so saves an open and a close for each
+//! entry.
+
+use lease::FileId;
+
+use super::entries;
+use super::name::Name;
+use crate::handle::Handle;
+use crate::metadata::identity;
+use crate::metadata::record::Record;
+use crate::metadata::stat::{Kind, Stat};
+use crate::sys::{FileType, Statx};
+use crate::volume::Volume;
+
+/// The metadata of a plain file that the node has not opened.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct UnopenedFile {
+    /// Its id.
+    pub id: FileId,
+    /// Its security descriptor, if that is stored together with the id.
+    pub descriptor: Option<Vec<u8>>,
+    pub(super) stat: Stat,
+    facts: Statx,
+}
+
+impl UnopenedFile {
+    pub(super) fn new(volume: &Volume, name: &Name, id: FileId, facts: &Statx, record: Option<Record>) -> UnopenedFile {
+        let record = record.unwrap_or_else(|| volume.default_record(Kind::File, facts));
+        let stat = Stat::new(Kind::File, &volume.mount().for_clients(*facts), Some(&record));
+        UnopenedFile { id, descriptor: None, stat: volume.stat_by_name(stat, Some(name)), facts: *facts }
+    }
+
+    pub(crate) fn inode(&self) -> u64 {
+        self.facts.stx_ino
+    }
+
+    /// See [`Handle::stat_as_on_host`].
+    pub fn stat_as_on_host(&self) -> (Stat, (u32, u32, u32)) {
+        (self.stat.as_on_host(&self.facts), identity::owners_and_mode(&self.facts))
+    }
+}
+
+impl Handle {
+    /// The plain file with exactly this name in this folder, on a mount that caches no names.
+    ///
+    /// None in any other case, and after an error. The caller then opens the entry, which reports
+    /// the error.
+    #[doc(hidden)]
+    pub fn unopened_file(&self, name: &Name) -> Option<UnopenedFile> {
+        let mount = self.volume.mount();
+        if mount.is_remote() && !mount.is_only_ceph() || self.as_directory().ok()?.hides(name) {
+            return None;
+        }
+        self.read_unopened(name)
+    }
+
+    /// Like [`unopened_file`](Handle::unopened_file), for a name that the mount is known to show
+    /// rightly.
+    pub(super) fn read_unopened(&self, name: &Name) -> Option<UnopenedFile> {
+        let volume = &self.volume;
+        let facts = volume.mount().refreshed_entry(&self.file, name).ok()?;
+        if identity::file_type(&facts) != FileType::RegularFile {
+            return None;
+        }
+        let path = entries::path_of(&self.file).join(name.on_host());
+        let (id, bundle) = volume.current_id_at(&path, &facts).ok()??;
+        let record = if let Some(bundle) = &bundle { Some(bundle.record) } else { volume.records().read_at(&path)? };
+        let descriptor = bundle.and_then(|bundle| bundle.descriptor);
+        Some(UnopenedFile { descriptor, ..UnopenedFile::new(volume, name, id, &facts, record) })
+    }
+}
