@@ -76,7 +76,7 @@ pub trait Waiter: Debug + Send + Sync {
     /// after each operation that can change a file. Until then an inode answers with the metadata
     /// that its lookup has read.
     #[doc(hidden)]
-    fn forgets_lookups(&self) -> bool {
+    fn may_reuse_lookups(&self) -> bool {
         false
     }
 
@@ -125,13 +125,17 @@ pub trait Waiter: Debug + Send + Sync {
         crate::LinkView::default()
     }
 
-    /// True if the client has made a file in this path's folder through a link, and has listed no
-    /// folder since. That tells saving from deleting a tree: a program that saves makes the new
-    /// file before it deletes the old one, while a tree's deletion begins with a listing.
+    /// True if the client is saving this file through a link: it has made the file or a temporary
+    /// file for it, or has tried to take its name. A listing ends that, because the deletion of a
+    /// tree begins with one.
     #[doc(hidden)]
-    fn is_saving_beside(&self, _path: &SmbPath) -> bool {
+    fn is_saving(&self, _path: &SmbPath) -> bool {
         false
     }
+
+    /// The client has tried to give a file this real path through a link, and another file has it.
+    #[doc(hidden)]
+    fn note_name_taken(&self, _path: &SmbPath) {}
 
     /// Set for an SMB client that repeats requests after a failover without marking them.
     #[doc(hidden)]

@@ -7,11 +7,11 @@
 //! | make, delete and rename | [`Inode::make_folder`], [`Inode::remove_name`], [`Inode::rename_name`] |
 //! | open and lock, in a way that outlives the node | [`Inode::open`], [`Service::take_over`](crate::Service::take_over), [`Inode::lock`] |
 
-mod as_found;
 mod attributes;
 mod delegations;
 mod lasting;
 mod listing;
+mod lookup_metadata;
 mod metadata;
 mod names;
 mod new;
@@ -29,11 +29,11 @@ pub use storage::Window;
 use storage::{FoundObject, Handle, Object};
 use tenure_boxed::boxed;
 
-use self::as_found::AsFound;
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
 #[doc(hidden)]
 pub use self::delegations::{NfsListener, NfsNotice};
 pub use self::lasting::{Holdings, OpenRequest};
+use self::lookup_metadata::LookupMetadata;
 pub(crate) use self::search::Searches;
 #[doc(hidden)]
 pub use self::versions::VersionId;
@@ -59,7 +59,7 @@ pub struct Inode {
     pub share: Arc<Share>,
     entry: Entry,
     /// The metadata that the lookup has read, for as long as it is valid.
-    as_found: Option<AsFound>,
+    lookup_metadata: Option<LookupMetadata>,
     /// The client's open, if it has written the file through that.
     writer: Option<OpenId>,
     /// The open of the client's delegation.
@@ -111,7 +111,7 @@ impl Share {
         let mark = caller.service.names_mark();
         // A search can take seconds, so it must not run on a thread of the runtime.
         let inode = caller.run_opening(self, Cost::Long, move || Ok(Inode::of(&share, find(&share)?)?)).await?.0;
-        let inode = inode.found_for(caller, mark);
+        let inode = inode.keep_lookup_if_allowed(caller, mark);
         if self.is_top(&inode.path()) { Ok(inode) } else { caller.enter(self).map(|()| inode) }
     }
 }
@@ -126,7 +126,7 @@ impl Open {
         is_same.then(|| Inode {
             share: Arc::clone(share),
             entry,
-            as_found: None,
+            lookup_metadata: None,
             writer,
             delegation: None,
             is_of_open: true,
@@ -138,13 +138,20 @@ impl Open {
 impl Inode {
     pub(crate) fn of(share: &Arc<Share>, found: impl Into<FoundObject>) -> storage::Result<Inode> {
         let FoundObject { object, just_opened } = found.into();
-        let as_found = just_opened.map(AsFound::new);
+        let lookup_metadata = just_opened.map(LookupMetadata::new);
         let entry = match object {
             Object::File(handle) => Entry::File(handle.into()),
             Object::Special(link) => Entry::Special(link.into()),
         };
-        let inode =
-            Inode { share: Arc::clone(share), entry, as_found, writer: None, delegation: None, is_of_open: false, version: None };
+        let inode = Inode {
+            share: Arc::clone(share),
+            entry,
+            lookup_metadata,
+            writer: None,
+            delegation: None,
+            is_of_open: false,
+            version: None,
+        };
         if !share.reaches(&inode.path()) {
             return Err(FileError::NotFound);
         }

@@ -119,7 +119,6 @@ pub struct Slot {
     supervisor_thread: Threads,
     try_threads: Threads,
     outage: Mutex<Outage>,
-    last_use: pace::LastUse,
 }
 
 /// See [`pb::ShareStatus`].
@@ -249,7 +248,6 @@ impl Slot {
             supervisor_thread: Threads::new(1),
             try_threads: Threads::new(outage::TRIES_MAX),
             outage: Mutex::default(),
-            last_use: pace::LastUse::default(),
         }
     }
 

@@ -25,7 +25,7 @@ pub(crate) use self::client_kind::ClientKind;
 use self::client_kind::ClientTraits;
 use self::creates::RunningCreates;
 use self::repeat_window::RepeatWindow;
-use self::saving::SavingFolder;
+use self::saving::SavedNames;
 use self::slots::Slots;
 pub(crate) use self::usage::Usage;
 use crate::connection::Connection;
@@ -124,7 +124,7 @@ pub(crate) struct Tree {
     /// The user's standing when the opens of this tree connect were last checked. IPC$ has none.
     pub(crate) standing: Mutex<Option<files::Standing>>,
     posix_share: OnceLock<Arc<Share>>,
-    pub(crate) saving: SavingFolder,
+    pub(crate) saving: SavedNames,
     pub(crate) repeats: RepeatWindow,
     _charged: Charged,
 }
@@ -318,7 +318,7 @@ impl Session {
             target,
             standing,
             posix_share,
-            saving: SavingFolder::default(),
+            saving: SavedNames::default(),
             repeats,
             encrypts: AtomicBool::new(false),
             _charged: charged,

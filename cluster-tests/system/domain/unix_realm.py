@@ -90,5 +90,9 @@ def check_users_have_the_accounts_of_the_host() -> None:
         equal([can_make(user, "listed", f"last{number}") for number, user in enumerate(("ann", "ben", STRANGERS[-1]))], [False, True, True])
         assert not can_make("unknown", "listed", "unknown")
         use_nfs(cluster, own)
+        # A list that names a user of the catalog also binds the ticket of the user with that uid.
+        cluster.do("user", "add", "ben", f"uid={BEN}", "gid=100")
+        cluster.add_share("namesake", "deny=ben")
+        equal([can_make(user, "namesake", user) for user in ("ann", "ben")], [True, False])
         cluster.do("idmap", "set", "schemes=autorid 2000000-49999999")
         assert not can_make("ann", "listed", "mapped")

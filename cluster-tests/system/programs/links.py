@@ -71,7 +71,7 @@ def sambas_client_uses_links(cluster: Cluster) -> None:
     equal(sizes, dict.fromkeys(["./best/one", "./best/all/one", "./films/one"], len(FILM)))
     cluster.smbclient("samba", f"cd best/all; put {backup} part; rename part two; cd /best; rename one first")
     equal(os.readlink(host / "best/first"), "../films/one")
-    assert "NT_STATUS" not in cluster.smbclient("samba", f"cd best/all; put {backup} part; del two; rename part two")
+    assert "NT_STATUS" not in cluster.smbclient("samba", f"cd best/all; put {backup} two.part; del two; rename two.part two")
     has(cluster.smbclient("samba", "rmdir best"), "NOT_EMPTY")
     cluster.smbclient("samba", f"put {backup} best/all/three; deltree best")
     cluster.smbclient("samba", "rmdir best/all; deltree best")
@@ -147,6 +147,26 @@ def only_windows_deletes_behind_a_link(cluster: Cluster) -> None:
     equal(desktop.change_name("best/all/one", "best/all/two"), "OK")
     equal(desktop.change_name("best/all/two"), "OK")
     equal(os.listdir(host / "films"), [])
+
+
+def a_library_deletes_only_what_it_saves(cluster: Cluster) -> None:
+    host = with_films(cluster, "saving")
+    library = Smb("alice", "saving", cluster.host(1))
+    # rclone syncs so: it uploads the new files, and then deletes the others.
+    library.put("best/all/new")
+    equal(library.change_name("best/all/one"), "STOPPED_ON_SYMLINK")
+    equal(library.change_name("best/all/new"), "OK")
+    # GNOME first tries to create the file.
+    equal(outcome(library.open, "best/all/one", MAY_WRITE, smb.NEW), "NAME_COLLISION")
+    equal(library.change_name("best/all/one"), "OK")
+    # libsmbclient first tries to rename its temporary file.
+    put(host / "films/two")
+    library.put("best/all/new", b"saved")
+    with library.opened("best/all/new", MAY_DELETE) as file:
+        equal(outcome(library.name, file, "best/all/two"), "NAME_COLLISION")
+        equal(library.change_name("best/all/two"), "OK")
+        library.name(file, "best/all/two")
+    equal({file.name: file.read_bytes() for file in (host / "films").iterdir()}, {"two": b"saved"})
 
 
 def no_link_leads_out_or_past_a_right(cluster: Cluster) -> None:
@@ -234,6 +254,7 @@ def check_links() -> None:
         each_kind_has_its_listing,
         newer_clients_make_special_files,
         only_windows_deletes_behind_a_link,
+        a_library_deletes_only_what_it_saves,
         no_link_leads_out_or_past_a_right,
         a_vetoed_link_goes_with_its_folder,
         a_link_in_a_snapshot_leads_to_the_old_file,

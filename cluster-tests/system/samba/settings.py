@@ -128,6 +128,16 @@ def check_winbindd_may_be_stopped() -> None:
         cluster.fails("has no user 'gone'", "fence", "setup", "--owner", "gone")
 
 
+def check_a_list_keeps_a_user_who_has_only_a_ticket() -> None:
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        put(cluster.root / "videos/film")
+        file = samba(cluster.root)
+        file.write_text(f"{file.read_text()}[team]\npath = {put(cluster.root / 'team', None)}\ninvalid users = daemon\n[global]\nrealm = MIT.TEST\n")
+        cluster.do("import", "samba", file)
+        has(cluster.do("export"), 'deny = ["daemon"]')
+
+
 def check_a_file_that_samba_would_misread_is_refused() -> None:
     with Cluster(user=AS_ROOT) as cluster:
         cluster.form()

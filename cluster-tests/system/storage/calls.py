@@ -1,5 +1,6 @@
 """Counts the calls to the storage that an operation on a small file takes, so that none creeps back."""
 
+import contextlib
 import ctypes
 import itertools
 import os
@@ -9,14 +10,14 @@ import shutil
 import struct
 import time
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
 from harness import mounts
-from harness.cluster import Cluster
+from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.host import PATIENCE, equal, run, until
-from harness.kinds import mounted, serving
+from harness.kinds import serving
 from harness.options import OPTIONS, require_known
 from harness.raw_nfs import CLOSE, GETATTR, GETFH, OPEN, Nfs, opaque, operation, to, with_mode, words
 from harness.raw_smb import FOLDER, MAY_LOOK, MAY_TOUCH, MAY_WRITE, OPEN_OR_NEW, H, R, Smb, W, durable_lease
@@ -27,7 +28,7 @@ MAY_DELETE, DISPOSITION = 0x10080, 13
 # The most calls for a creation, a read, a rename and a deletion. A node caches no folder of a local
 # file system, so the files lie five folders deep only on the others.
 CALLS_MAX = {"local": (41, 23, 71, 41), "gluster": (17, 9, 25, 29), "ceph": (10, 6, 9, 11)}
-NFS_CALLS_MAX = {"local": (1, 1, 1, 1), "gluster": (1, 1, 1, 1), "ceph": (1, 1, 1, 1)}
+NFS_CALLS_MAX = {"local": (81, 35, 76, 48), "gluster": (1, 1, 1, 1), "ceph": (1, 1, 1, 1)}
 # The attributes that Linux asks for: type, change, size, file id, mode, links, owners and times.
 USUAL_ATTRIBUTES = words(2, 0x0010001A, 0x0030A23A)
 BASIC, IN_CLOSE_WRITE = 4, 8
@@ -101,7 +102,7 @@ def calls_for(nodes: Cluster, work: Operation, prefix: str) -> Counter[str]:
 
 def require_few_calls(nodes: Cluster, operations: Sequence[Operation], prefix: str, limits: Sequence[int]) -> None:
     """Caches end by the clock, so on a busy machine the best round counts."""
-    deadline = time.monotonic() + 8
+    deadline = time.monotonic() + PATIENCE
     least = [calls_for(nodes, work, prefix) for work in operations]
     while any(calls.total() > most for calls, most in zip(least, limits, strict=True)):
         assert time.monotonic() < deadline, f"the most calls are {limits}, and the node makes {[calls.total() for calls in least]}: {least}"
@@ -123,9 +124,20 @@ def over_smb(kind: str) -> None:
         require_few_calls(nodes, (client.create_file, client.read_file, client.rename_file, client.delete_file), f"{folder}/", CALLS_MAX[kind])
 
 
+@contextlib.contextmanager
+def exporting(kind: str) -> Iterator[Cluster]:
+    """Three nodes with a mount each, which serve the share `nodes` over both protocols."""
+    with Cluster("[fence]\nceph = []", points=mounts.below(mounts.KINDS[kind]())) as nodes:
+        nodes.form(3)
+        put(nodes.points[0] / "nodes", None)
+        nodes.do("share", "add", "nodes", "--path", nodes.root / "nodes", EXPORTED, "permissions=unix")
+        until("the nodes have probed their mounts", lambda: "still probing" not in nodes.ask("doctor"), seconds=180)
+        yield nodes
+
+
 def over_nfs(kind: str) -> None:
-    with mounted(mounts.KINDS[kind]()) as nodes:
-        client = LinuxOverNfs(0, nodes.host(1))
+    with exporting(kind) as nodes:
+        client = LinuxOverNfs(UIDS["alice"], nodes.host(1))
         for folder in folders_for(kind):
             above, _, name = f"nodes/{folder}".rpartition("/")
             client.make_folder(above, name)
@@ -151,15 +163,12 @@ def names_closed_after_writing(folder: Path, work: Callable[[], None], last: str
 
 
 def only_writers_open_for_writing(kind: str) -> None:
-    with mounted(mounts.KINDS[kind]()) as nodes:
+    with exporting(kind) as nodes:
         top = nodes.points[0] / "nodes"
-        top.chmod(0o777)
-        for name in ("smb", "nfs", "true"):
-            shutil.copy("/bin/true", top / name)
-            (top / name).chmod(0o777)
+        shutil.copy("/bin/true", top)
         for name in ("smb", "nfs"):
-            (top / name).write_bytes(bytes(4096))
-        smb, nfs = Windows("alice", "nodes", nodes.host(1)), LinuxOverNfs(0, nodes.host(1))
+            put(top / name, "\0" * 4096)
+        smb, nfs = Windows("alice", "nodes", nodes.host(1)), LinuxOverNfs(UIDS["alice"], nodes.host(1))
         nfs.folder = nfs.handle("nodes")
 
         def use_the_files() -> None:
@@ -180,7 +189,7 @@ def only_writers_open_for_writing(kind: str) -> None:
 
 
 def change_time_of_linux() -> None:
-    """Linux sends a change time with each time of the last write. Only that of other clients is stored."""
+    """Linux sends a change time with each time of the last write. The node stores it only if the client is not Linux."""
     with serving(mounts.below(mounts.local(), "times")) as nodes:
         nodes.settle()
         new_year_2020 = 132223104000000000

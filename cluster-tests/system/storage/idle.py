@@ -19,7 +19,9 @@ def calls_per_second(cluster: Cluster) -> float:
     """The mean over the longest pause between two reads of a share's claims."""
     before, begun = calls_so_far(cluster).total(), time.monotonic()
     time.sleep(8)
-    return (calls_so_far(cluster).total() - before) / (time.monotonic() - begun)
+    rate = (calls_so_far(cluster).total() - before) / (time.monotonic() - begun)
+    print(f"        {rate:.0f} calls a second", flush=True)
+    return rate
 
 
 def add_shares(cluster: Cluster) -> list[Path]:
@@ -36,7 +38,6 @@ def check_idle_shares_cost_few_calls() -> None:
         cluster.form()
         asked, replaced, used, *_ = add_shares(cluster)
         until("the node makes few calls", lambda: calls_per_second(cluster) <= CALLS_PER_SECOND_MAX, seconds=120)
-        print(f"        {calls_per_second(cluster):.0f} calls a second for {SHARES} idle shares", flush=True)
 
         claims = asked / ".tenure/clusters"
         equal(len(list(claims.glob("slow-*"))), 1)

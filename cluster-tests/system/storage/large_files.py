@@ -9,7 +9,7 @@ from harness.raw import outcome
 from harness.raw_smb import MAY_WRITE, OPEN_OR_NEW, Smb
 
 SET_SPARSE, END_OF_FILE, TIB = 0x900C4, 20, 1 << 40
-ALLOCATION, RESUME_KEY, COPY_CHUNKS = 19, 0x140078, 0x1480F2
+ALLOCATION, RESUME_KEY, COPY_CHUNKS, SET_ZERO_DATA = 19, 0x140078, 0x1480F2, 0x980C8
 
 
 def check_both_protocols_reach_the_end_of_64_tib() -> None:
@@ -42,6 +42,7 @@ def check_a_hole_needs_no_free_space() -> None:
             smb.set(file, END_OF_FILE, struct.pack("<Q", 2 * TIB))
             key = smb.control(source, RESUME_KEY)[:24]
             smb.control(file, COPY_CHUNKS, key + struct.pack("<I4xQQI4x", 1, 0, 3 * TIB, 4))
+            smb.control(file, SET_ZERO_DATA, struct.pack("<QQ", 0, 2 * TIB))
             equal(outcome(smb.set, file, ALLOCATION, struct.pack("<Q", 4 * TIB)), "DISK_FULL")
         equal(image.stat().st_size, 3 * TIB + 4)
         equal(run("tail", "-c", "4", image), "tail")

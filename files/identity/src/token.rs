@@ -122,6 +122,12 @@ impl Token {
         self.member().is_some_and(|(member, _)| member.is_unknown_to_host)
     }
 
+    /// True for a user of a Unix realm whom the host has given ids.
+    #[doc(hidden)]
+    pub fn has_ids_of_host(&self) -> bool {
+        self.member().is_some_and(|(member, _)| !member.host_ids.is_empty())
+    }
+
     pub(crate) fn groups(&self) -> impl Iterator<Item = Sid> {
         self.groups.iter().map(|sid| Sid::from_bytes(sid))
     }

@@ -97,7 +97,7 @@ impl Share {
 /// True if an open through a link must not delete the file at this real path.
 fn forbids_deletion(caller: &Caller<'_>, options: CreateOptions, path: &SmbPath) -> bool {
     let could_be_deleting_tree =
-        caller.waiter.link_view().follower == LinkFollower::NodeExceptToDelete && !caller.waiter.is_saving_beside(path);
+        caller.waiter.link_view().follower == LinkFollower::NodeExceptToDelete && !caller.waiter.is_saving(path);
     options.contains(NAMED_BY_LINK) || could_be_deleting_tree
 }
 

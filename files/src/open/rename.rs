@@ -56,7 +56,14 @@ impl Open {
         if matches!(result, Err(Error::File(AccessDenied | PathNotFound)))
             && let Some(path) = Box::pin(self.share.follow_links_toward(caller, &asked.path)).await?
         {
-            return Box::pin(self.relocate(caller, &NewName { path, ..asked })).await;
+            let in_share = path.seen_from(&self.share.view.top);
+            let result = Box::pin(self.relocate(caller, &NewName { path, ..asked })).await;
+            if result == Err(Exists.into())
+                && let Some(taken) = in_share
+            {
+                caller.waiter.note_name_taken(&taken);
+            }
+            return result;
         }
         result
     }

@@ -72,7 +72,7 @@ impl Inode {
         let created = self.settle_making(caller, intent, created)?;
         let made = Inode {
             entry: Entry::File(Arc::clone(&created.open.handle)),
-            as_found: None,
+            lookup_metadata: None,
             writer: None,
             delegation: None,
             ..self.clone()

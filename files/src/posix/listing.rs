@@ -70,8 +70,8 @@ impl Inode {
         turn.run(listed).await
     }
 
-    /// The attributes of a plain file of this folder that every user sees alike. None if the node has
-    /// to open the entry. The call blocks.
+    /// Reads the attributes of a regular file in this folder without opening the file. None if they
+    /// depend on the user, or if only an open can read them. The call blocks.
     fn list_unopened(&self, name: &Name, by_id: bool) -> storage::Result<Option<InodeAttributes>> {
         let share = &self.share;
         let depends_on_user =
@@ -80,7 +80,8 @@ impl Inode {
             return Ok(None);
         }
         let folder = self.handle()?;
-        // Without a bundle, the ACL of Windows permissions takes an open file.
+        // A local disk stores a Windows ACL apart from the id. The node reads that ACL only from an
+        // open file.
         if !share.volume.is_unix() && !share.volume.mount().is_remote() {
             return Ok(None);
         }

@@ -39,7 +39,7 @@ impl Inode {
         let mut awaited = None;
         loop {
             let mark = caller.service.names_mark();
-            let found = self.run(caller, Cost::Short, look_up.clone()).await?.found_for(caller, mark);
+            let found = self.run(caller, Cost::Short, look_up.clone()).await?.keep_lookup_if_allowed(caller, mark);
             match &found.entry {
                 Entry::File(handle) if handle.looked_unfinished() && awaited != Some(handle.id()) => {
                     awaited = Some(handle.id());

@@ -21,7 +21,7 @@ impl Open {
         Inode {
             share: Arc::clone(&self.share),
             entry: self.entry(),
-            as_found: None,
+            lookup_metadata: None,
             writer: None,
             delegation: None,
             is_of_open: true,

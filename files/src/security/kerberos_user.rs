@@ -64,6 +64,10 @@ impl KerberosUser {
         if let Some(renewed) = accounts.accounts().domain().and_then(|domain| domain.renewed(&token)) {
             *token = Arc::new(renewed);
         }
+        if token.has_ids_of_host() {
+            // The catalog can change at any time, so these SIDs are not kept.
+            return Arc::new(accounts.accounts().users.with_accounts_of_host_ids(Token::clone(&token)));
+        }
         Arc::clone(&token)
     }
 

@@ -63,7 +63,7 @@ pub(crate) struct Maker {
     /// The request has waited for this file, which looked unfinished. A user's sticky file never
     /// changes, so the request waits only once.
     pub(crate) awaited_file: Mutex<Option<FileId>>,
-    /// The request's first try takes this file, and looks no name up.
+    /// The first try of the open uses this file instead of looking its name up.
     pub(crate) earlier_lookup: Mutex<Option<EarlierLookup>>,
 }
 

@@ -50,11 +50,11 @@ const REMOVERS_MAX: usize = 4;
 
 /// How much the node checks of a share that it serves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Depth {
+enum CheckScope {
     /// Only the answers of the other members. That takes no call to the storage, unless a probe is due.
-    Members,
+    MembersOnly,
     /// Also the share's path, mount and free space.
-    Storage,
+    Full,
 }
 
 struct Supervisor<'a> {
@@ -359,16 +359,16 @@ impl Supervisor<'_> {
     }
 
     /// The space of the share's file system: as it is now, or as it was last read.
-    async fn space_at(&self, folder: &Folder, depth: Depth) -> Option<pb::ShareSpace> {
-        match depth {
-            Depth::Members => self.slot.state.borrow().space,
-            Depth::Storage => self.space(folder).await,
+    async fn space_at(&self, folder: &Folder, scope: CheckScope) -> Option<pb::ShareSpace> {
+        match scope {
+            CheckScope::MembersOnly => self.slot.state.borrow().space,
+            CheckScope::Full => self.space(folder).await,
         }
     }
 
     /// Looks at a share that is served. The error says why it must not be served any longer.
-    async fn check(&mut self, folder: &mut Folder, share: &Arc<Share>, depth: Depth) -> Result<(), Vec<String>> {
-        if depth == Depth::Storage {
+    async fn check(&mut self, folder: &mut Folder, share: &Arc<Share>, scope: CheckScope) -> Result<(), Vec<String>> {
+        if scope == CheckScope::Full {
             self.check_path(share).await?;
         }
         let members = self.shares.members().unwrap_or_default();
@@ -379,10 +379,10 @@ impl Supervisor<'_> {
             if !share.config().read_only {
                 return Err(vec!["its file system is mounted read-only".to_owned()]);
             }
-            self.report(folder.state(share, &[], self.space_at(folder, depth).await));
+            self.report(folder.state(share, &[], self.space_at(folder, scope).await));
             return Ok(());
         }
-        if depth == Depth::Storage
+        if scope == CheckScope::Full
             && let Err(error) = self.try_again(folder).await
         {
             tracing::debug!(share = self.slot.config().name, %error, "cannot try the file system; the node tries again at its next check");
@@ -400,7 +400,7 @@ impl Supervisor<'_> {
             *relation == Relation::Without || folder.probes.get(*name).is_some_and(Probes::are_conclusive)
         };
         folder.mount.set_caches((!folder.probes.is_empty() && relations.iter().all(is_known)).then_some(folder.caches));
-        self.report(folder.state(share, &relations, self.space_at(folder, depth).await));
+        self.report(folder.state(share, &relations, self.space_at(folder, scope).await));
         if self.cluster.is_upgraded_for_good() && !std::mem::replace(&mut self.migrated, true) {
             // All shares have these few threads, since each needs one at the same moment.
             static MIGRATIONS: LazyLock<Threads> = LazyLock::new(|| Threads::new(LOOKS_AT_ONCE));

@@ -68,7 +68,7 @@ impl Shares {
             let enforces = self.service().is_some_and(|service| service.enforces_sizes());
             let now = (Arc::downgrade(&share), enforces.then(|| share.config().size));
             let is_new = !Weak::ptr_eq(&last.0, &now.0) || last.1 != now.1;
-            if is_new || self.is_check_due(slot, reviewed) {
+            if is_new || self.is_check_due(&share.volume, reviewed) {
                 Box::pin(self.review_share(&share, is_new)).await;
                 reviewed = tokio::time::Instant::now();
             }

@@ -132,30 +132,30 @@ impl Handle {
             looked_unfinished: looks_unfinished(&opened.facts) && volume.knows_unfinished_files() && !volume.is_read_only(),
             write_access: if kind == Kind::Directory { WriteAccess::Granted } else { opened.write_access },
             has_setuid: opened.facts.stx_mode & 0o6000 != 0 && rustix::process::geteuid().is_root(),
-            ..Handle::unused(volume, file, id, kind, place)
+            ..Handle::with_defaults(volume, file, id, kind, place)
         }
     }
 
     /// A handle with the descriptor of a folder that is open already. It makes no call to the mount.
     pub(super) fn of_folder(volume: Volume, folder: Directory, place: Location) -> Handle {
         let file = Arc::new(HostFile::sharing(folder.fd, &volume));
-        Handle { inode: folder.inode, ..Handle::unused(volume, file, folder.id, Kind::Directory, place) }
+        Handle { inode: folder.inode, ..Handle::with_defaults(volume, file, folder.id, Kind::Directory, place) }
     }
 
     /// A second handle with the same descriptor, of a file that was just opened.
-    fn twin(&self) -> Handle {
+    fn with_same_descriptor(&self) -> Handle {
         Handle {
             inode: self.inode,
             looked_unfinished: self.looked_unfinished,
             write_access: self.write_access,
             has_setuid: self.has_setuid,
             above: self.above.clone(),
-            ..Handle::unused(self.volume.clone(), Arc::clone(&self.file), self.id, self.kind, self.location())
+            ..Handle::with_defaults(self.volume.clone(), Arc::clone(&self.file), self.id, self.kind, self.location())
         }
     }
 
     /// A handle through which nothing has been done yet.
-    fn unused(volume: Volume, file: Arc<HostFile>, id: FileId, kind: Kind, place: Location) -> Handle {
+    fn with_defaults(volume: Volume, file: Arc<HostFile>, id: FileId, kind: Kind, place: Location) -> Handle {
         Handle {
             inode: None,
             first_look: None,

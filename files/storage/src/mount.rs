@@ -354,10 +354,10 @@ pub(super) fn punch_behind_end(file: impl AsFd) -> rustix::io::Result<()> {
 pub(super) fn drop_pages(file: impl AsFd) -> Result<()> {
     // Read-ahead would still be under way at the next drop.
     fadvise(&file, 0, None, Advice::Random)?;
-    drop_idle_pages(file)
+    drop_pages_without_read_ahead(file)
 }
 
 /// Like [`drop_pages`], for a descriptor whose read-ahead is off already.
-pub(super) fn drop_idle_pages(file: impl AsFd) -> Result<()> {
+pub(super) fn drop_pages_without_read_ahead(file: impl AsFd) -> Result<()> {
     Ok(fadvise(file, 0, None, Advice::DontNeed)?)
 }

@@ -7,6 +7,7 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
 use lease::{FileId, VolumeId};
 use parking_lot::Mutex;
@@ -76,6 +77,8 @@ struct Inner {
     failed_write_backs: AtomicU64,
     /// See [`note_use`](Volume::note_use).
     was_used: AtomicBool,
+    /// The time at which [`unused_for`](Volume::unused_for) has last found `was_used` set.
+    used_at: Mutex<Instant>,
 }
 
 /// How a node serves a volume.
@@ -195,6 +198,7 @@ impl Volume {
             acl_attribute: OnceLock::new(),
             failed_write_backs: AtomicU64::new(0),
             was_used: false.into(),
+            used_at: Mutex::new(Instant::now()),
         })))
     }
 
@@ -241,10 +245,14 @@ impl Volume {
         }
     }
 
-    /// True if a request has used the volume since the last call.
+    /// The time since the last use. A use counts from the next call of this method on.
     #[doc(hidden)]
-    pub fn take_use(&self) -> bool {
-        self.0.was_used.swap(false, Ordering::Relaxed)
+    pub fn unused_for(&self) -> Duration {
+        let mut used_at = self.0.used_at.lock();
+        if self.0.was_used.swap(false, Ordering::Relaxed) {
+            *used_at = Instant::now();
+        }
+        used_at.elapsed()
     }
 
     pub(super) fn host_view(&self) -> HostView {

@@ -118,12 +118,13 @@ impl Compound {
     }
 
     pub(super) async fn set_attributes(&mut self, caller: &mut Caller<'_>, id: StateId, attributes: &Fattr) -> Result<()> {
-        let inode = self.inode(caller).await?;
+        let mut inode = self.inode(caller).await?;
         Status::INVAL.when(attributes.mask & MODE_UMASK != 0)?;
         let (size, mut new) = to_set(&inode.share, attributes).await?;
         if let Some(size) = size {
             Status::INVAL.when(matches!(inode.file_type(), FileType::Special(_)))?;
             self.open_for(caller, id, WRITE).await?.set_end(caller, size).await.map_err(|error| refused(error, id))?;
+            inode.forget_lookup();
             // The host has set that time, and the open's right to write is enough for it.
             new.written.take_if(|time| *time == files::posix::NewTime::Now);
         }
@@ -152,6 +153,9 @@ pub(super) async fn to_set(share: &Share, attributes: &Fattr) -> Result<(Option<
 /// Sets the ACL if these attributes have one.
 pub(super) async fn set_acl(caller: &mut Caller<'_>, inode: &Inode, attributes: &Fattr) -> Result<()> {
     let Some(acl) = attributes.acl()? else { return Ok(()) };
+    // The same operation may have changed the owner or the mode.
+    let mut inode = inode.clone();
+    inode.forget_lookup();
     inode.set_acl(caller, &acl).await.map_err(refused_acl)
 }
 

@@ -156,6 +156,10 @@ impl Compound {
             }
             steady
         };
+        if steady.is_some() {
+            // The node keeps these attributes, so they must not be older than `steady`.
+            self.forget_lookups();
+        }
         let attributes = self.inode(caller).await?.attributes(caller).await.map_err(stale)?;
         let delegations = &mut client.states.lock().delegations;
         if let Some(steady) = steady.filter(|steady| delegations.steady(&file, share) == Some(*steady)) {

@@ -100,7 +100,7 @@ impl Compound {
         self.check_length(REPLY_BYTES)?;
         let (mut before, mut created) = (None, None);
         let mut is_made_before = false;
-        let inode = if let Some(name) = &asked.name {
+        let mut inode = if let Some(name) = &asked.name {
             let (folder, name) = (self.folder(caller).await?, name_of(name)?);
             if asked.create.as_ref().is_some_and(|how| !how.guarded) {
                 is_made_before = self.made_before(caller, &folder, &name, (FileType::File, &[])).await?.is_some();
@@ -132,6 +132,8 @@ impl Compound {
                 part => part?,
             },
         };
+        // The open may have waited for other clients to write what they had cached.
+        inode.forget_lookup();
         // An OPEN changes a file that was there only by emptying it.
         let (size, new) = if is_new {
             (size.filter(|size| *size > 0), NewAttributes { mode: None, ..new })

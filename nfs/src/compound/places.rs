@@ -209,8 +209,8 @@ impl Compound {
         }
     }
 
-    /// Makes the next operation read the metadata of the current and the saved file again. Even an
-    /// open or a read can make another client write what it has cached.
+    /// Makes the next operation read the metadata of the current and the saved file again. The node
+    /// calls this after an open or a read too, because those can make another client flush its writes.
     pub(super) fn forget_lookups(&mut self) {
         let places = self.current.iter_mut().chain(&mut self.saved);
         places.filter_map(|place| place.inode.as_mut()).for_each(Inode::forget_lookup);

@@ -33,7 +33,7 @@ pub(super) struct Patience {
 }
 
 impl Waiter for Patience {
-    fn forgets_lookups(&self) -> bool {
+    fn may_reuse_lookups(&self) -> bool {
         true
     }
 

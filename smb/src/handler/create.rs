@@ -133,7 +133,7 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
     tree.note_open_since(standing);
     drop(loan);
     if created.action == CreateAction::Created && created.open.is_through_link() {
-        tree.saving.begin(&created.open.path());
+        tree.saving.note_made(&created.open.path());
     }
     if created.action == CreateAction::Created
         && context.has_request_keys()

@@ -24,7 +24,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     // A listing may begin the deletion of a tree, so it ends the right to delete behind a link. A
     // pattern without wildcards is only a lookup, and does not count.
     if Name::file(&request.pattern).is_err() {
-        context.tree()?.saving.end();
+        context.tree()?.saving.clear();
     }
     let budget = request.output_length as usize;
     if class.is_some_and(|class| budget < class.fixed_length()) {

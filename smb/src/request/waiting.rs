@@ -107,8 +107,14 @@ impl Waiter for Context {
         if self.life.service.follows_links() { view } else { LinkView { follower: LinkFollower::Client, ..view } }
     }
 
-    fn is_saving_beside(&self, path: &SmbPath) -> bool {
-        self.tree.as_ref().is_some_and(|tree| tree.saving.is_beside(path))
+    fn is_saving(&self, path: &SmbPath) -> bool {
+        self.tree.as_ref().is_some_and(|tree| tree.saving.contains(path))
+    }
+
+    fn note_name_taken(&self, path: &SmbPath) {
+        if let Some(tree) = &self.tree {
+            tree.saving.note_taken(path);
+        }
     }
 
     fn repeating_client(&self) -> Option<RepeatingClient> {

@@ -1,30 +1,54 @@
-//! Remembers the folder behind a link in which a client is saving a file. A library may delete
-//! files only there (docs/links.md).
+//! Remembers the files behind links that a client is saving. A library may delete only those
+//! (docs/links.md).
+
+use std::collections::VecDeque;
 
 use files::SmbPath;
 use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The folder in which a tree connect is saving a file. A hash of the path keeps its size fixed.
+/// One save takes up to five entries.
+const NAMES_MAX: usize = 32;
+/// The extensions that a temporary file adds to its file's name, as in `notes.txt.4711.part`.
+const ADDED_EXTENSIONS_MAX: usize = 2;
+
+/// The real paths that a tree connect has lately made or tried to take. Hashes keep the size fixed.
 #[derive(Debug, Default)]
-pub(crate) struct SavingFolder(Mutex<Option<u64>>);
+pub(crate) struct SavedNames(Mutex<VecDeque<u64>>);
 
-impl SavingFolder {
-    /// Notes that the client has made the file at this real path through a link.
-    pub(crate) fn begin(&self, file: &SmbPath) {
-        *self.0.lock() = Some(hash_of_folder(file));
+impl SavedNames {
+    /// Notes that the client has made the file at this real path through a link. That may be the
+    /// temporary file of one whose name is shorter.
+    pub(crate) fn note_made(&self, file: &SmbPath) {
+        let path = file.to_string();
+        let name_at = path.len() - file.file_name().map_or(0, |name| name.as_str().len());
+        self.add(&path);
+        for (dot, _) in path.rmatch_indices('.').take(ADDED_EXTENSIONS_MAX).filter(|(dot, _)| *dot > name_at) {
+            self.add(&path[..dot]);
+        }
     }
 
-    /// Forgets the folder when the client lists one, because that may begin the deletion of a tree.
-    pub(crate) fn end(&self) {
-        *self.0.lock() = None;
+    /// Notes that the client has tried to take this real path, and another file has it.
+    pub(crate) fn note_taken(&self, file: &SmbPath) {
+        self.add(&file.to_string());
     }
 
-    pub(crate) fn is_beside(&self, file: &SmbPath) -> bool {
-        *self.0.lock() == Some(hash_of_folder(file))
+    fn add(&self, path: &str) {
+        let mut names = self.0.lock();
+        names.truncate(NAMES_MAX - 1);
+        names.push_front(hash_of(path));
+    }
+
+    /// Forgets the names when the client lists a folder, because that may begin the deletion of a tree.
+    pub(crate) fn clear(&self) {
+        self.0.lock().clear();
+    }
+
+    pub(crate) fn contains(&self, file: &SmbPath) -> bool {
+        self.0.lock().contains(&hash_of(&file.to_string()))
     }
 }
 
-fn hash_of_folder(file: &SmbPath) -> u64 {
-    xxh3_64(lease::case::fold(&file.parent().unwrap_or_default().to_string()).as_bytes())
+fn hash_of(path: &str) -> u64 {
+    xxh3_64(lease::case::fold(path).as_bytes())
 }

@@ -155,7 +155,10 @@ impl Acceptor {
     /// The SIDs of the client that has logged on.
     pub fn token(&self, identity: &Identity, users: &Users) -> Token {
         let of_domain = self.member().zip(self.domain.as_ref());
-        of_domain.map_or_else(|| users.token(identity), |(member, domain)| domain.token(Arc::new(member.clone())))
+        match of_domain {
+            Some((member, domain)) => users.with_accounts_of_host_ids(domain.token(Arc::new(member.clone()))),
+            None => users.token(identity),
+        }
     }
 
     /// Takes a [`step`](Self::step), and logs the cause if the client or its ticket is refused.

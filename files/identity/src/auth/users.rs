@@ -262,6 +262,15 @@ impl Users {
         self.known(name).unwrap_or_else(Token::anonymous)
     }
 
+    /// Adds the SIDs of the users and groups that have the host's ids of a Kerberos user. A share's
+    /// list that names such an account then binds that person with a ticket too.
+    #[doc(hidden)]
+    pub fn with_accounts_of_host_ids(&self, token: Token) -> Token {
+        let ids = token.member().map(|(member, _)| member.host_ids.clone()).unwrap_or_default();
+        let accounts = ids.iter().filter_map(|id| self.account(&Query::Sid(id.sid())));
+        accounts.fold(token, |token, (_, sid, _)| token.with_group(&sid))
+    }
+
     /// Resolves when they have changed since the last time that it did.
     pub fn changes(&self) -> watch::Receiver<impl Sized + use<>> {
         self.current.subscribe()

@@ -8,11 +8,12 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 use super::{Folder, LOOK_EVERY, Shares, Slot, State, Supervisor, in_turn};
+use crate::shares::pace;
 
 /// A cluster that has not answered for so long counts as gone.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
-/// The time for an answer on a cluster file system, where two mounts can wait five seconds for each
-/// other, and for the answer of a cluster that has marked itself as slow.
+/// The time for an answer on a cluster file system, where two mounts can block each other for 5 s.
+/// It also applies to a cluster that has marked itself as slow.
 const SLOW_ANSWER_WITHIN: Duration = Duration::from_secs(15);
 
 /// This node's cluster, as one that wants a folder.
@@ -129,20 +130,26 @@ fn has_majority(shares: &Shares) -> bool {
 /// because a probe can take longer than the other cluster waits.
 pub(super) async fn until_taken(shares: &Shares, slot: &Slot, volume: &storage::Volume, own: Claimant, turns: &Semaphore) -> Rival {
     let mut seen = Seen::default();
-    let mut read_at = Instant::now();
+    // Each share begins with another number, so that the idle ones take turns.
+    let mut round = slot.config().share.get();
     loop {
         sleep(LOOK_EVERY).await;
-        let idle_pause = shares.idle_claims_pause();
-        let rests = slot.is_idle() && seen.is_settled && (seen.allows_pause || idle_pause <= LOOK_EVERY);
-        if rests && read_at.elapsed() < idle_pause {
+        round = round.wrapping_add(1);
+        let idle_rounds = shares.idle_claims_seconds();
+        let may_skip_unchanged = pace::is_idle(volume) && seen.is_settled && (seen.allows_pause || idle_rounds == 1);
+        if may_skip_unchanged && !round.is_multiple_of(idle_rounds) {
             continue;
         }
-        read_at = Instant::now();
         let own = Claimant { has_majority: has_majority(shares), ..own.clone() };
-        let watch =
-            Watch { path: slot.config().path.clone(), volume: volume.clone(), own, wants_pause: idle_pause > LOOK_EVERY, rests };
+        let check = ClaimsCheck {
+            path: slot.config().path.clone(),
+            volume: volume.clone(),
+            own,
+            wants_pause: idle_rounds > 1,
+            may_skip_unchanged,
+        };
         let before = seen;
-        seen = match in_turn(turns, || slot.supervisor_thread.run(move || watch.read(before))).await {
+        seen = match in_turn(turns, || slot.supervisor_thread.run(move || check.read(before))).await {
             Ok(Reading::Taken(rival)) => return rival,
             Ok(Reading::Kept(now)) => now,
             Err(error) => {
@@ -151,8 +158,9 @@ pub(super) async fn until_taken(shares: &Shares, slot: &Slot, volume: &storage::
             }
         };
         if !seen.is_settled {
-            // The share's path may lead to another folder by now.
-            slot.wake();
+            // The claims have changed or cannot be read. The path may lead to another folder, so
+            // the node goes back to full checks.
+            volume.note_use();
         }
     }
 }
@@ -161,10 +169,10 @@ pub(super) async fn until_taken(shares: &Shares, slot: &Slot, volume: &storage::
 #[derive(Debug, Clone, Copy, Default)]
 struct Seen {
     version: Option<ClaimsVersion>,
-    /// Two reads in a row have found that version. A change in the same tick of the storage's clock
-    /// as the one before it can then no longer come.
+    /// Two reads in a row have found this version. One read is not enough, because two changes in
+    /// one tick of the storage's clock have the same ctime.
     is_settled: bool,
-    /// Another cluster would wait for the answer of a node that reads the claims seldom.
+    /// Other clusters wait 15 s for this one, so the node may read the claims less often.
     allows_pause: bool,
 }
 
@@ -174,24 +182,24 @@ enum Reading {
 }
 
 /// One read of a served share's claims.
-struct Watch {
+struct ClaimsCheck {
     path: PathBuf,
     volume: storage::Volume,
     own: Claimant,
     /// The node has so many shares that it reads the claims of idle ones seldom.
     wants_pause: bool,
-    /// The share is idle, so an unchanged version is proof enough.
-    rests: bool,
+    /// The share is idle, so the node lists the claims only if their version has changed.
+    may_skip_unchanged: bool,
 }
 
-impl Watch {
+impl ClaimsCheck {
     /// The call blocks.
     fn read(&self, before: Seen) -> storage::Result<Reading> {
         let version = match ClaimsVersion::of(&self.path, self.volume.mount()) {
             Err(storage::Error::NotFound) => None,
             version => version?,
         };
-        if self.rests && version.is_some() && version == before.version {
+        if self.may_skip_unchanged && version.is_some() && version == before.version {
             return Ok(Reading::Kept(before));
         }
         // The node must write nothing into the mount point of a file system that is gone.
@@ -202,21 +210,22 @@ impl Watch {
             return Ok(Reading::Taken(rival));
         }
         let is_unchanged = version == before.version;
-        let allows_pause = self.own.patience >= SLOW_ANSWER_WITHIN || is_unchanged && before.allows_pause || self.mark_as_slow()?;
+        let is_remote = self.own.patience >= SLOW_ANSWER_WITHIN;
+        let mut allows_pause = is_remote || is_unchanged && before.allows_pause;
+        if self.wants_pause && !allows_pause {
+            self.mark_as_slow()?;
+            allows_pause = true;
+        }
         // Without a majority the node has left other clusters' questions unanswered.
         Ok(Reading::Kept(Seen { version, is_settled: is_unchanged && self.own.has_majority, allows_pause }))
     }
 
-    /// Marks this cluster as slow if it wants to pause. Returns true if it is marked.
-    fn mark_as_slow(&self) -> storage::Result<bool> {
-        if !self.wants_pause {
-            return Ok(false);
-        }
+    fn mark_as_slow(&self) -> storage::Result<()> {
         let mut claims = Claims::of(&self.path)?;
         if !claims.is_slow(&self.own.name) {
             claims.mark_as_slow(&self.own.name)?;
         }
-        Ok(true)
+        Ok(())
     }
 }
 

@@ -6,7 +6,7 @@ use storage::Storage;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use super::{Depth, Folder, LOOK_EVERY, Relation, State, Supervisor, claim, in_turn};
+use super::{CheckScope, Folder, LOOK_EVERY, Relation, State, Supervisor, claim, in_turn};
 use crate::share::Share;
 
 impl Supervisor<'_> {
@@ -43,21 +43,25 @@ impl Supervisor<'_> {
             self.shares.fencing.calls.add_volume(share.volume.id(), share.volume.threads().clone());
         }
         let (shares, slot, own) = (self.shares, self.slot, self.claimant.clone().filter(|_| !folder.abilities.read_only));
+        let has_claims = own.is_some();
         let taken = async { Some(claim::until_taken(shares, slot, &share.volume, own?, turns).await) };
         let check = async {
             let mut checked = Instant::now();
             let mut config = slot.config();
-            slot.wake();
             loop {
                 *slot.storage.lock() = Some(folder.abilities.declared.storage.clone());
                 let previous_config = std::mem::replace(&mut config, slot.config());
                 if !Arc::ptr_eq(&previous_config, &config) && previous_config != config {
-                    slot.wake();
+                    share.volume.note_use();
                 }
-                // The claims of an idle share are read on the same thread, and that call may hang.
-                let is_due = shares.is_check_due(slot, checked) || slot.supervisor_thread.oldest_job().is_some_and(is_late);
-                let depth = if is_due { Depth::Storage } else { Depth::Members };
-                if let Err(problems) = in_turn(turns, || self.check(&mut folder, share, depth)).await {
+                // Only a full check reports a hang. So the node runs one if the read of the claims is late.
+                let hangs = slot.supervisor_thread.oldest_job().is_some_and(is_late);
+                // The read of the claims also checks the path. Without claims a full check has to.
+                let needs_path_check = !has_claims && checked.elapsed().as_secs() >= shares.idle_claims_seconds();
+                let is_due =
+                    shares.is_check_due(&share.volume, checked) || share.volume.has_cache_to_expire() || hangs || needs_path_check;
+                let scope = if is_due { CheckScope::Full } else { CheckScope::MembersOnly };
+                if let Err(problems) = in_turn(turns, || self.check(&mut folder, share, scope)).await {
                     return problems;
                 }
                 if is_due {

@@ -121,6 +121,7 @@ impl Handle {
             return self.flush_with_names();
         }
         self.sync_all(&self.file)?;
+        // The node has just made the name itself, so its cache has the folder that needs the sync.
         match self.locate_as_cached() {
             Ok((folder, _)) => sync_folder(folder),
             // Another client has already renamed or deleted it, and has synced that if it had to.

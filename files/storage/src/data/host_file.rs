@@ -52,8 +52,8 @@ impl HostFile {
         self.file.as_ref().expect("only drop takes the file")
     }
 
-    /// Turns the kernel's read-ahead off. It would still be under way when the node next drops the
-    /// file's pages.
+    /// Turns the kernel's read-ahead off. Otherwise a read-ahead could bring old pages back after the
+    /// node has dropped them.
     pub(crate) fn stop_read_ahead(&self) -> Result<()> {
         let file: &File = self;
         if self.without_read_ahead.load(Ordering::Acquire) != file.as_raw_fd() {

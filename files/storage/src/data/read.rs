@@ -175,7 +175,7 @@ impl Handle {
     fn drop_pages(&self) -> Result<()> {
         let file = self.file_with_data();
         file.stop_read_ahead()?;
-        if Mutation::KeepsCachedPages.is_on() { Ok(()) } else { mount::drop_idle_pages(file) }
+        if Mutation::KeepsCachedPages.is_on() { Ok(()) } else { mount::drop_pages_without_read_ahead(file) }
     }
 
     fn file_with_data(&self) -> &HostFile {
@@ -185,8 +185,8 @@ impl Handle {
 
 /// Appends so many bytes of a file to a buffer, or fewer if the file ends. Returns their number.
 ///
-/// A short read can hide an error, which only the next read reports. A read that stops at the
-/// `known_size` needs no such proof.
+/// A short read can mean the end of the file or an error, so the node reads again. It skips that
+/// read at `known_size`, which is the end.
 fn append_from(file: &File, buffer: &mut Vec<u8>, bytes: usize, offset: u64, known_size: Option<u64>) -> Result<usize> {
     buffer.reserve_exact(bytes);
     let begins = buffer.len();

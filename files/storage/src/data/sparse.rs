@@ -37,7 +37,10 @@ impl Handle {
         if from >= end {
             return Ok(to);
         }
-        let sparse = frees || stat.attributes.contains(Attributes::SPARSE);
+        // Zeroes must not fill the holes that a file has without the attribute. A cluster file system
+        // does not tell of its holes.
+        let may_have_holes = stat.allocated < stat.size || self.volume.mount().is_remote();
+        let sparse = frees || may_have_holes || stat.attributes.contains(Attributes::SPARSE);
         let how = if sparse { FallocateFlags::PUNCH_HOLE } else { FallocateFlags::ZERO_RANGE };
         self.change_data(|file| match fallocate(file, how | FallocateFlags::KEEP_SIZE, from, end - from) {
             Ok(()) => Ok(to),

@@ -57,11 +57,11 @@ impl JustOpened {
         self.into_parts().0
     }
 
-    /// Another handle with the same descriptor and the same metadata. Neither may write, because a
-    /// failed write is reported to a descriptor only once.
+    /// Another handle with the same descriptor and the same metadata. The caller must not write
+    /// through it, because a failed write is reported to a descriptor only once.
     #[must_use]
     pub fn duplicate(&self) -> JustOpened {
-        JustOpened(Handle { first_look: self.0.first_look.clone(), ..self.0.twin() })
+        JustOpened(Handle { first_look: self.0.first_look.clone(), ..self.0.with_same_descriptor() })
     }
 }
 
@@ -117,13 +117,13 @@ impl Volume {
 }
 
 impl Handle {
-    /// Moves the first look into a second handle. This one asks the mount from now on.
+    /// Moves the first look into a second handle. `self` reads from the mount from now on.
     pub(crate) fn split_off_look(&mut self) -> Option<JustOpened> {
         let first_look = Some(self.first_look.take()?);
-        Some(JustOpened(Handle { first_look, ..self.twin() }))
+        Some(JustOpened(Handle { first_look, ..self.with_same_descriptor() }))
     }
 
-    /// The security descriptor as of the first look. Only the first call reads it.
+    /// The first call reads the security descriptor. Later calls return that copy.
     pub(crate) fn descriptor_of_look(&self, look: &FirstLook) -> Result<Vec<u8>> {
         if let Some(descriptor) = look.descriptor.get() {
             return Ok(descriptor.clone());

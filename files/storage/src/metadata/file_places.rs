@@ -70,8 +70,10 @@ struct Journal {
     name: String,
     bytes: u64,
     begun: Instant,
-    /// The descriptor, until [`Volume::close_journal_of_places`].
+    /// On CephFS the journal stays open between appends. [`Volume::close_journal_of_places`] closes it.
     file: Option<File>,
+    /// The records that were written through `file`. Its close may still report them as lost.
+    unconfirmed: Vec<Place>,
 }
 
 pub(super) fn name_hash(name: &Name) -> u64 {
@@ -91,14 +93,6 @@ fn age_of(name: &str) -> Duration {
         .nth(1)
         .and_then(|seconds| seconds.parse().ok())
         .map_or(Duration::ZERO, |at| now().saturating_sub(Duration::from_secs(at)))
-}
-
-impl Journal {
-    fn close(&mut self) {
-        if let Some(Err(error)) = self.file.take().map(mount::close) {
-            tracing::warn!(target: "smb_files::places", %error, "cannot store the records of NFS file handles; other nodes may not find these files by their handles");
-        }
-    }
 }
 
 impl Place {
@@ -195,10 +189,17 @@ impl Volume {
         }
         let mut finished =
             journal.take_if(|journal| journal.bytes >= JOURNAL_BYTES_MAX || journal.begun.elapsed() >= JOURNAL_AGE_MAX);
-        finished.iter_mut().for_each(Journal::close);
+        if let Some(finished) = &mut finished {
+            self.close_journal(finished);
+        }
         let is_new = journal.is_none();
-        let current =
-            journal.get_or_insert_with(|| Journal { name: new_name("journal"), bytes: 0, begun: Instant::now(), file: None });
+        let current = journal.get_or_insert_with(|| Journal {
+            name: new_name("journal"),
+            bytes: 0,
+            begun: Instant::now(),
+            file: None,
+            unconfirmed: Vec::new(),
+        });
         let appended = self.append(current, &places);
         own.finished.lock().extend(finished.map(|journal| journal.name));
         drop(journal);
@@ -213,21 +214,45 @@ impl Volume {
         }
     }
 
+    /// False also while another thread writes to the journal.
+    pub(crate) fn has_open_journal_of_places(&self) -> bool {
+        let journal = self.file_places().journal.try_lock();
+        journal.is_some_and(|journal| journal.as_ref().is_some_and(|journal| journal.file.is_some()))
+    }
+
     /// Closes this node's journal in the background. `ceph-fuse` begins to store the records then.
     pub(crate) fn close_journal_of_places(&self) {
-        let journal = &self.file_places().journal;
-        if journal.try_lock().is_some_and(|journal| journal.as_ref().is_some_and(|journal| journal.file.is_some())) {
-            let volume = self.clone();
-            self.threads().run_beside(move || volume.file_places().journal.lock().iter_mut().for_each(Journal::close));
+        if !self.has_open_journal_of_places() {
+            return;
+        }
+        let volume = self.clone();
+        self.threads().run_beside(move || {
+            if let Some(journal) = volume.file_places().journal.lock().as_mut() {
+                volume.close_journal(journal);
+            }
+        });
+    }
+
+    /// After an error the next save writes the unconfirmed records again.
+    fn close_journal(&self, journal: &mut Journal) {
+        let unconfirmed = std::mem::take(&mut journal.unconfirmed);
+        if let Some(Err(error)) = journal.file.take().map(mount::close) {
+            tracing::warn!(target: "smb_files::places", %error, "cannot store the records of NFS file handles; the node tries again with the next record");
+            self.file_places().unsaved.lock().extend(unconfirmed);
         }
     }
 
     fn append(&self, journal: &mut Journal, places: &[Place]) -> Result<()> {
         let file = journal.file.take().map_or_else(|| self.open_journal(&journal.name), Ok)?;
         let bytes: Vec<u8> = places.iter().flat_map(Place::encode).collect();
-        sys::write_all_at(&file, &bytes, journal.bytes)?;
+        if let Err(error) = sys::write_all_at(&file, &bytes, journal.bytes) {
+            // The error may be that of an earlier write.
+            self.file_places().unsaved.lock().append(&mut journal.unconfirmed);
+            return Err(error.into());
+        }
         if self.mount().is_only_ceph() && self.cluster().is_some() {
             journal.file = Some(file);
+            journal.unconfirmed.extend(places);
         } else {
             // Other cluster file systems show a write to other mounts only after the close.
             mount::close(file)?;

@@ -255,7 +255,8 @@ impl Volume {
         if self.has_compact_places() {
             self.add_place(Place::deleted(id));
         }
-        // Few files still have a link, and `sweep_links` removes those that lead nowhere.
+        // With compact records, only older files have a symbolic link as their record. `sweep_links`
+        // removes those later.
         let may_have_link = kind == Kind::Directory || !self.has_compact_places();
         let unlinked = match if may_have_link { unlinkat(self.hidden(), record_of(id), AtFlags::empty()) } else { Ok(()) } {
             Err(Errno::NOENT) => Ok(()),

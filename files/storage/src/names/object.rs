@@ -128,7 +128,7 @@ impl Volume {
         let object_of = |handle| Object::File(Box::new(Handle { above: parent.descriptors.clone(), ..handle }));
         let of_folder = |folder| object_of(Handle::of_folder(self.clone(), folder, place()));
         let of_opened = |opened| opening.make_handle(self.clone(), opened, place()).map(object_of);
-        if opening.knows_id
+        if opening.checks_id
             && let Some(folder) = parent.kept_folder(name)
         {
             return Ok(of_folder(folder));

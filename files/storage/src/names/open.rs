@@ -176,15 +176,15 @@ pub(crate) struct OpenMode {
     writes: bool,
     /// The caller needs the file's metadata next.
     takes_first_look: bool,
-    /// The caller compares the id, so a folder that the node keeps open needs no lookup of its name.
-    pub(super) knows_id: bool,
+    /// The caller checks the result's id. So the node may return a cached folder without a lookup.
+    pub(super) checks_id: bool,
 }
 
 impl OpenMode {
     /// For a request that names its file in a folder.
-    pub(crate) const BY_NAME: OpenMode = OpenMode { writes: false, takes_first_look: true, knows_id: false };
+    pub(crate) const BY_NAME: OpenMode = OpenMode { writes: false, takes_first_look: true, checks_id: false };
     /// For a request that names its file by an id.
-    pub(crate) const BY_ID: OpenMode = OpenMode { knows_id: true, ..OpenMode::BY_NAME };
+    pub(crate) const BY_ID: OpenMode = OpenMode { checks_id: true, ..OpenMode::BY_NAME };
 
     /// True if the descriptor has to be open for writing. A needless writer would make CephFS take
     /// the caches of all mounts away, and would keep the host from running the file.

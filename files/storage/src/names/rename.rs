@@ -269,7 +269,8 @@ impl Volume {
 }
 
 impl Target<'_> {
-    /// The entry that has the name. If none has it, the mount is ready to give the name away.
+    /// Returns the entry that has the target name. If the name is free, this drops the mount's cached
+    /// entry for it.
     fn find(&self, planned: &Relocation) -> Result<Option<(Name, Statx)>> {
         let Target { parent, name, .. } = self;
         if planned.posix || planned.replaces.is_some() {

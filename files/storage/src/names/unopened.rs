@@ -1,5 +1,5 @@
-//! Reads the metadata of a plain file by its name. A listing so saves an open and a close for each
-//! entry.
+//! Reads the metadata of a regular file by its name. That saves a listing one open and one close
+//! for each entry.
 
 use lease::FileId;
 
@@ -12,7 +12,7 @@ use crate::metadata::stat::{Kind, Stat};
 use crate::sys::{FileType, Statx};
 use crate::volume::Volume;
 
-/// The metadata of a plain file that the node has not opened.
+/// The metadata of a regular file that the node has not opened.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct UnopenedFile {
@@ -42,7 +42,7 @@ impl UnopenedFile {
 }
 
 impl Handle {
-    /// The plain file with exactly this name in this folder, on a mount that caches no names.
+    /// The regular file with exactly this name in this folder, on a mount that caches no names.
     ///
     /// None in any other case, and after an error. The caller then opens the entry, which reports
     /// the error.
@@ -55,8 +55,8 @@ impl Handle {
         self.read_unopened(name)
     }
 
-    /// Like [`unopened_file`](Handle::unopened_file), for a name that the mount is known to show
-    /// rightly.
+    /// Like [`unopened_file`](Handle::unopened_file). The caller must know that the mount has no
+    /// stale entry for this name.
     pub(super) fn read_unopened(&self, name: &Name) -> Option<UnopenedFile> {
         let volume = &self.volume;
         let facts = volume.mount().refreshed_entry(&self.file, name).ok()?;

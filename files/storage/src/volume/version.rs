@@ -56,6 +56,7 @@ impl Volume {
             acl_attribute: self.0.acl_attribute.clone(),
             failed_write_backs: 0.into(),
             was_used: false.into(),
+            used_at: std::time::Instant::now().into(),
         })))
     }
 

@@ -210,6 +210,11 @@ impl Share<'_> {
                 "the host's group '{name}' has users of the domain, whom a share's lists know only by the domain's groups"
             ));
         }
+        // With a Kerberos realm, smbd also admits users of the host who have only a ticket.
+        let has_unix_realm = !self.server.text("realm").is_empty() && !self.server.is_in_domain();
+        if marks.is_empty() && has_unix_realm && name != "root" && name != self.server.text("guest account") {
+            self.accounts.add_from_host(&name)?;
+        }
         let of_host = match (marks.is_empty(), self.accounts.users.get(&case::fold(&name))) {
             (true, Some(user)) if user.can_log_on() => Some(user.name.clone()),
             (true, _) if name == self.server.text("guest account") => Some(ANONYMOUS.to_owned()),

@@ -110,6 +110,10 @@ async fn open_through_links(
         match open_path(context, share, CreateAttempt { followed: Some(&followed), ..attempt }).await {
             // Another client has just put a link on the resolved path.
             Err(Refused::AtLink { .. }) => {}
+            Err(taken @ Refused::With(NtStatus::OBJECT_NAME_COLLISION)) => {
+                context.note_name_taken(&followed.path);
+                return Err(taken);
+            }
             opened => return opened.map(Some),
         }
     }
@@ -123,7 +127,7 @@ fn would_refuse_deletion(context: &Context, wanted: &Wanted) -> bool {
     // smbprotocol clears the attributes before it deletes, so any class but a rename counts.
     let renames = SetInfoRequest::decode(message).is_ok_and(|set| set.class == FileClass::Rename.code());
     let deletes = wanted.desired.contains(AccessMask::DELETE) && !wanted.desired.contains(AccessMask::WRITE_DATA) && !renames;
-    deletes && context.link_view().follower == LinkFollower::NodeExceptToDelete && !context.is_saving_beside(&wanted.path)
+    deletes && context.link_view().follower == LinkFollower::NodeExceptToDelete && !context.is_saving(&wanted.path)
 }
 
 /// Opens a path without following a link.

@@ -11,8 +11,8 @@ use crate::wire::info::file::Basic;
 use crate::wire::{FileTime, NtStatus};
 
 pub(super) async fn set(caller: &mut Caller<'_>, session: &Session, open: &Open, mut asked: Basic) -> Result<(), NtStatus> {
-    // Linux adds its present time as the change time whenever it sets the time of the last write. The
-    // host sets the change time then anyway. Storing the client's would take a lock from the table.
+    // Linux sends the current time as the change time whenever it sets the modification time. The node
+    // ignores it, because the host updates the ctime anyway. Storing it would cost a cluster lock.
     if session.client_traits.kind() == ClientKind::Linux && time(asked.last_write_time)?.is_some() {
         asked.change_time = FileTime::KEEP;
     }

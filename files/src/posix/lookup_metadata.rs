@@ -13,40 +13,41 @@ use crate::service::{EarlierLookup, NamesMark};
 
 /// A file with the metadata that its lookup has read.
 #[derive(Debug, Clone)]
-pub(super) struct AsFound {
+pub(super) struct LookupMetadata {
     handle: Arc<JustOpened>,
     /// The count of the changes of names from before the lookup, if the caller has taken one.
     mark: Option<NamesMark>,
 }
 
-impl AsFound {
-    pub(super) fn new(handle: JustOpened) -> AsFound {
-        AsFound { handle: Arc::new(handle), mark: None }
+impl LookupMetadata {
+    pub(super) fn new(handle: JustOpened) -> LookupMetadata {
+        LookupMetadata { handle: Arc::new(handle), mark: None }
     }
 }
 
 impl Inode {
     /// Prepares a file for the caller that has looked it up. `mark` is from before that lookup.
-    pub(super) fn found_for(mut self, caller: &Caller<'_>, mark: NamesMark) -> Inode {
-        if !caller.waiter.forgets_lookups() {
+    pub(super) fn keep_lookup_if_allowed(mut self, caller: &Caller<'_>, mark: NamesMark) -> Inode {
+        if !caller.waiter.may_reuse_lookups() {
             self.forget_lookup();
         }
-        if let Some(found) = &mut self.as_found {
+        if let Some(found) = &mut self.lookup_metadata {
             found.mark = Some(mark);
         }
         self
     }
 
     /// Makes later calls read the file's metadata again. See
-    /// [`Waiter::forgets_lookups`](crate::Waiter::forgets_lookups).
+    /// [`Waiter::may_reuse_lookups`](crate::Waiter::may_reuse_lookups).
     #[doc(hidden)]
     pub fn forget_lookup(&mut self) {
-        self.as_found = None;
+        self.lookup_metadata = None;
     }
 
-    /// The handle from which to read attributes and permissions. It must not change the file.
+    /// The handle from which to read attributes and permissions. The caller must not change
+    /// the file through it, because its metadata would then be stale.
     pub(super) fn handle_for_checks(&self) -> storage::Result<&Handle> {
-        match &self.as_found {
+        match &self.lookup_metadata {
             Some(found) => Ok(&found.handle),
             None => Ok(self.handle()?),
         }
@@ -57,9 +58,9 @@ impl Inode {
         self.handle_for_checks().map_or_else(|_| self.entry.named(), Named::File)
     }
 
-    /// The lookup, for an open that only reads.
+    /// The result of the lookup, so that an open for reading need not repeat it.
     pub(super) fn earlier_lookup(&self) -> Option<EarlierLookup> {
-        let found = self.as_found.as_ref()?;
+        let found = self.lookup_metadata.as_ref()?;
         Some(EarlierLookup { mark: found.mark?, handle: found.handle.duplicate() })
     }
 }
