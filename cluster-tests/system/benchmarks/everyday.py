@@ -9,7 +9,23 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness.raw import outcome
-from harness.raw_smb import CREDIT_BYTES, FOLDER, LIST, MAY_LOOK, MAY_READ, MAY_WRITE, OPEN, OVERWRITE_OR_NEW, READ, H, R, Smb, W, durable_lease, wide
+from harness.raw_smb import (
+    CREDIT_BYTES,
+    FOLDER,
+    LIST,
+    MAY_LOOK,
+    MAY_READ,
+    MAY_WRITE,
+    OPEN,
+    OVERWRITE_OR_NEW,
+    READ,
+    H,
+    R,
+    Smb,
+    W,
+    durable_lease,
+    wide,
+)
 
 from benchmarks.real_clients import Times
 

@@ -44,7 +44,9 @@ def machine() -> str:
 
 @functools.cache
 def mount(kind: str) -> list[Path]:
-    return mounts.local() if kind == "local" else {"ceph": mounts.ceph, "gluster": mounts.gluster}[kind](site.machines())
+    if kind == "local":
+        return mounts.local()
+    return mounts.ceph(site.machines()) if kind == "ceph" else mounts.gluster(site.machines())
 
 
 def cases() -> list[Case]:

@@ -19,8 +19,30 @@ from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.host import PATIENCE, equal, run, until
 from harness.kinds import serving
 from harness.options import OPTIONS, require_known
-from harness.raw_nfs import CLOSE, GETATTR, GETFH, OPEN, Nfs, opaque, operation, to, with_mode, words
-from harness.raw_smb import FOLDER, MAY_LOOK, MAY_TOUCH, MAY_WRITE, OPEN_OR_NEW, H, R, Smb, W, durable_lease
+from harness.raw_nfs import (
+    CLOSE,
+    GETATTR,
+    GETFH,
+    OPEN,
+    Nfs,
+    opaque,
+    operation,
+    to,
+    with_mode,
+    words,
+)
+from harness.raw_smb import (
+    FOLDER,
+    MAY_LOOK,
+    MAY_TOUCH,
+    MAY_WRITE,
+    OPEN_OR_NEW,
+    H,
+    R,
+    Smb,
+    W,
+    durable_lease,
+)
 from harness.runner import Checks
 
 FILES = 20

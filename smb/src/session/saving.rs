@@ -21,7 +21,7 @@ impl SavedNames {
     /// temporary file of one whose name is shorter.
     pub(crate) fn note_made(&self, file: &SmbPath) {
         let path = file.to_string();
-        let name_at = path.len() - file.file_name().map_or(0, |name| name.as_str().len());
+        let name_at = path.rfind('\\').map_or(0, |separator| separator + 1);
         self.add(&path);
         for (dot, _) in path.rmatch_indices('.').take(ADDED_EXTENSIONS_MAX).filter(|(dot, _)| *dot > name_at) {
             self.add(&path[..dot]);
