@@ -89,6 +89,7 @@ pub struct Shares {
     pub(crate) table_budget: Arc<crate::budget::TableBudget>,
     /// See [`Shares::note_ceph_daemon_away`].
     is_ceph_daemon_away: AtomicBool,
+    device_checks: pace::DeviceChecks,
 }
 
 // Programs may rely on this. Each change of a share's state is one step.
@@ -159,6 +160,7 @@ impl Shares {
             recent_names: recent_names::RecentNames::default(),
             table_budget: Arc::default(),
             is_ceph_daemon_away: false.into(),
+            device_checks: pace::DeviceChecks::default(),
         };
         shares.replace(configs.iter().cloned().map(ShareSpec::from).collect());
         shares

@@ -1,10 +1,11 @@
 """Hundreds of idle shares cost few calls to the storage, and the node still defends and checks each."""
 
+import os
 import time
 from pathlib import Path
 
 from harness.cluster import Cluster
-from harness.host import equal, until
+from harness.host import equal, run, until
 from harness.raw_smb import Smb
 
 from storage.calls import calls_so_far
@@ -35,6 +36,7 @@ def add_shares(cluster: Cluster) -> list[Path]:
 
 def check_idle_shares_cost_few_calls() -> None:
     with Cluster() as cluster:
+        run("mount", "-t", "tmpfs", "-o", "size=64m", "none", cluster.root)
         cluster.form()
         asked, replaced, used, *_ = add_shares(cluster)
         until("the node makes few calls", lambda: calls_per_second(cluster) <= CALLS_PER_SECOND_MAX, seconds=120)
@@ -46,6 +48,13 @@ def check_idle_shares_cost_few_calls() -> None:
 
         replaced.rename(replaced.with_name("moved"))
         until("the node notices that a folder has gone", lambda: "leads to another folder" in cluster.log())
+
+        with (cluster.root / "filler").open("wb") as filler:
+            disk = os.statvfs(cluster.root)
+            os.posix_fallocate(filler.fileno(), 0, disk.f_bavail * disk.f_frsize)
+        until("the node notices the full disk", lambda: " full" in cluster.ask("status"))
+        (cluster.root / "filler").unlink()
+        until("the node notices the free space", lambda: " full" not in cluster.ask("status"))
 
         Smb("alice", used.name, cluster.host(1)).put("file")
         equal((used / "file").read_bytes(), b"new")

@@ -57,9 +57,13 @@ impl Supervisor<'_> {
                 // Only a full check reports a hang. So the node runs one if the read of the claims is late.
                 let hangs = slot.supervisor_thread.oldest_job().is_some_and(is_late);
                 // The read of the claims also checks the path. Without claims a full check has to.
-                let needs_path_check = !has_claims && checked.elapsed().as_secs() >= shares.idle_claims_seconds();
-                let is_due =
-                    shares.is_check_due(&share.volume, checked) || share.volume.has_cache_to_expire() || hangs || needs_path_check;
+                // A share that looks full must not keep the cluster degraded after it has got room.
+                let needs_frequent_checks = !has_claims || slot.state.borrow().space.is_some_and(is_nearly_full);
+                let is_due = shares.is_check_due(&share.volume, checked)
+                    || share.volume.has_cache_to_expire()
+                    || hangs
+                    || needs_frequent_checks && checked.elapsed().as_secs() >= shares.idle_claims_seconds()
+                    || shares.take_check_of_device(folder.identity.0);
                 let scope = if is_due { CheckScope::Full } else { CheckScope::MembersOnly };
                 if let Err(problems) = in_turn(turns, || self.check(&mut folder, share, scope)).await {
                     return problems;
@@ -80,6 +84,11 @@ impl Supervisor<'_> {
         share.withdraw();
         self.shares.withdrawals.send_replace(());
     }
+}
+
+/// True if under 4 % of the bytes or of the inodes are free. Under 3 % make the cluster degraded.
+fn is_nearly_full(space: rpc::proto::v1::ShareSpace) -> bool {
+    space.free_bytes < space.size_bytes / 25 || space.free_inodes < space.inodes / 25
 }
 
 fn is_late(begun: std::time::Instant) -> bool {
