@@ -87,7 +87,7 @@ fn many_files_take_a_few_inodes_and_another_node_finds_them_after_merges() {
     let other = node(top);
     for (number, id) in ids.iter().enumerate().step_by(89) {
         assert!(
-            matches!(other.open_recorded(*id), Ok(Object::File(file)) if file.path() == path(&format!("{number}"))),
+            matches!(other.open_recorded(*id).map(|found| found.object), Ok(Object::File(file)) if file.path() == path(&format!("{number}"))),
             "{number}"
         );
     }
