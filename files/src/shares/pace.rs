@@ -16,7 +16,7 @@ const IDLE_AFTER: Duration = Duration::from_secs(10);
 const FEW_SHARES: usize = 8;
 /// Each further share adds this to the pause between two full checks of an idle share.
 const CHECK_PAUSE_PER_SHARE: Duration = Duration::from_secs(1);
-const CHECK_PAUSE_MAX: Duration = Duration::from_mins(10);
+const CHECK_PAUSE_MAX: Duration = Duration::from_secs(600);
 /// The number of idle shares whose claims the node reads in a second, as long as the pause allows.
 const CLAIMS_PER_SECOND: u64 = 64;
 /// Another cluster waits 15 s for an answer, and two mounts of CephFS can block each other for 5 s.
