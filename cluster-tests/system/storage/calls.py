@@ -11,7 +11,7 @@ import struct
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 from harness import mounts
@@ -50,7 +50,8 @@ MAY_DELETE, DISPOSITION = 0x10080, 13
 # The most calls for a creation, a read, a rename and a deletion. A node caches no folder of a local
 # file system, so the files lie five folders deep only on the others.
 CALLS_MAX = {"local": (41, 23, 71, 41), "gluster": (17, 9, 25, 29), "ceph": (10, 6, 9, 11)}
-NFS_CALLS_MAX = {"local": (81, 35, 76, 48), "gluster": (1, 1, 1, 1), "ceph": (1, 1, 1, 1)}
+# A slow build renews its cached folders more often for each file, so these limits have a margin.
+NFS_CALLS_MAX = {"local": (81, 35, 76, 48), "gluster": (53, 16, 35, 32), "ceph": (32, 12, 18, 16)}
 # The attributes that Linux asks for: type, change, size, file id, mode, links, owners and times.
 USUAL_ATTRIBUTES = words(2, 0x0010001A, 0x0030A23A)
 BASIC, IN_CLOSE_WRITE = 4, 8
@@ -131,12 +132,18 @@ def require_few_calls(nodes: Cluster, operations: Sequence[Operation], prefix: s
         least = [min(calls, calls_for(nodes, work, prefix), key=Counter.total) for calls, work in zip(least, operations, strict=True)]
 
 
+@cache
+def mounted(kind: str) -> list[Path]:
+    """All checks of a run share one file system of each kind."""
+    return mounts.KINDS[kind]()
+
+
 def folders_for(kind: str) -> list[str]:
     return list(itertools.accumulate("a" if kind == "local" else "abcde", lambda above, name: f"{above}/{name}"))
 
 
 def over_smb(kind: str) -> None:
-    with serving(mounts.below(mounts.KINDS[kind](), "calls"), top="[fence]\nceph = []") as nodes:
+    with serving(mounts.below(mounted(kind), "calls"), top="[fence]\nceph = []") as nodes:
         nodes.settle()
         until("the nodes have probed their mounts", lambda: "still probing" not in nodes.ask("doctor"), seconds=180)
         client = Windows("alice", "share", nodes.hosts[0])
@@ -149,7 +156,7 @@ def over_smb(kind: str) -> None:
 @contextlib.contextmanager
 def exporting(kind: str) -> Iterator[Cluster]:
     """Three nodes with a mount each, which serve the share `nodes` over both protocols."""
-    with Cluster("[fence]\nceph = []", points=mounts.below(mounts.KINDS[kind]())) as nodes:
+    with Cluster("[fence]\nceph = []", points=mounts.below(mounted(kind))) as nodes:
         nodes.form(3)
         put(nodes.points[0] / "nodes", None)
         nodes.do("share", "add", "nodes", "--path", nodes.root / "nodes", EXPORTED, "permissions=unix")
