@@ -12,7 +12,7 @@ use super::Shares;
 
 /// A share counts as idle after this time without a request.
 const IDLE_AFTER: Duration = Duration::from_secs(10);
-/// With up to so many shares, the node checks idle shares like all others.
+/// A node with at most this many shares checks an idle share as often as a busy one.
 const FEW_SHARES: usize = 8;
 /// Each further share adds this to the pause between two full checks of an idle share.
 const CHECK_PAUSE_PER_SHARE: Duration = Duration::from_secs(1);
@@ -20,7 +20,7 @@ const CHECK_PAUSE_MAX: Duration = Duration::from_secs(600);
 /// The number of idle shares whose claims the node reads in a second, as long as the pause allows.
 const CLAIMS_PER_SECOND: u64 = 64;
 /// Another cluster waits 15 s for an answer, and two mounts of CephFS can block each other for 5 s.
-/// So the pause must stay well below 10 s.
+/// So a node must read an idle share's claims well within 10 s, or it could lose the share.
 const CLAIMS_PAUSE_SECONDS_MAX: u64 = 7;
 
 /// True if no request has used the volume for some time. Shares that lie inside each other have one

@@ -51,9 +51,10 @@ const REMOVERS_MAX: usize = 4;
 /// How much the node checks of a share that it serves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum CheckScope {
-    /// Only the answers of the other members. That takes no call to the storage, unless a probe is due.
+    /// The node checks only the other members' answers. That takes no call to the storage, unless a
+    /// probe is due.
     MembersOnly,
-    /// Also the share's path, mount and free space.
+    /// The node also checks the share's path, mount and free space.
     Full,
 }
 
@@ -358,7 +359,7 @@ impl Supervisor<'_> {
         }
     }
 
-    /// The space of the share's file system: as it is now, or as it was last read.
+    /// A full check reads the size and the free space anew. Any other check keeps the last figures.
     async fn space_at(&self, folder: &Folder, scope: CheckScope) -> Option<pb::ShareSpace> {
         match scope {
             CheckScope::MembersOnly => self.slot.state.borrow().space,

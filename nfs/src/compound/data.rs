@@ -153,7 +153,7 @@ pub(super) async fn to_set(share: &Share, attributes: &Fattr) -> Result<(Option<
 /// Sets the ACL if these attributes have one.
 pub(super) async fn set_acl(caller: &mut Caller<'_>, inode: &Inode, attributes: &Fattr) -> Result<()> {
     let Some(acl) = attributes.acl()? else { return Ok(()) };
-    // The same operation may have changed the owner or the mode.
+    // An earlier step of this operation may have changed the owner or the mode.
     let mut inode = inode.clone();
     inode.forget_lookup();
     inode.set_acl(caller, &acl).await.map_err(refused_acl)

@@ -160,7 +160,8 @@ impl Compound {
     pub(super) async fn rename(&mut self, caller: &mut Caller<'_>, old: &[u8], new: &[u8]) -> Result<()> {
         let (from, to) = self.saved_and_folder(caller).await?;
         Status::NOTDIR.when(from.file_type() != to.file_type())?;
-        let (old, new) = (name_of(old)?, name_of(new)?);
+        let old = name_of(old)?;
+        let new = name_of(new)?;
         let of_source = change_of(caller, &from).await?;
         let of_target = if to.id() == from.id() { of_source } else { change_of(caller, &to).await? };
         let renamed =

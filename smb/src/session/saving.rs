@@ -7,7 +7,8 @@ use files::SmbPath;
 use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// One save takes up to five entries.
+/// The node remembers this many paths for a tree connect. That covers several saves at once,
+/// because one save adds up to five.
 const NAMES_MAX: usize = 32;
 /// The extensions that a temporary file adds to its file's name, as in `notes.txt.4711.part`.
 const ADDED_EXTENSIONS_MAX: usize = 2;

@@ -165,7 +165,7 @@ pub(super) async fn until_taken(shares: &Shares, slot: &Slot, volume: &storage::
     }
 }
 
-/// What the node knows from its last read of a served share's claims.
+/// The result of the node's last read of the files that say which cluster serves a share.
 #[derive(Debug, Clone, Copy, Default)]
 struct Seen {
     version: Option<ClaimsVersion>,

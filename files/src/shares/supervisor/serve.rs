@@ -54,7 +54,8 @@ impl Supervisor<'_> {
                 if !Arc::ptr_eq(&previous_config, &config) && previous_config != config {
                     share.volume.note_use();
                 }
-                // Only a full check reports a hang. So the node runs one if the read of the claims is late.
+                // Only a full check reports a hang. So the node runs one if the read of the
+                // claims is late.
                 let hangs = slot.supervisor_thread.oldest_job().is_some_and(is_late);
                 // The read of the claims also checks the path. Without claims a full check has to.
                 // A share that looks full must not keep the cluster degraded after it has got room.
@@ -86,7 +87,8 @@ impl Supervisor<'_> {
     }
 }
 
-/// True if under 4 % of the bytes or of the inodes are free. Under 3 % make the cluster degraded.
+/// True if under 4 % of the bytes or of the inodes are free. That includes each share that the
+/// cluster's health reports as full, which it does below 3 %.
 fn is_nearly_full(space: rpc::proto::v1::ShareSpace) -> bool {
     space.free_bytes < space.size_bytes / 25 || space.free_inodes < space.inodes / 25
 }

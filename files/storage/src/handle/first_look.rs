@@ -117,7 +117,8 @@ impl Volume {
 }
 
 impl Handle {
-    /// Moves the first look into a second handle. `self` reads from the mount from now on.
+    /// Returns a second handle that answers with the metadata from the open. `self` gives that
+    /// metadata up, and reads from the mount from now on.
     pub(crate) fn split_off_look(&mut self) -> Option<JustOpened> {
         let first_look = Some(self.first_look.take()?);
         Some(JustOpened(Handle { first_look, ..self.with_same_descriptor() }))

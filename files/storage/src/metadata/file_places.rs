@@ -262,7 +262,8 @@ impl Volume {
     }
 
     fn open_journal(&self, name: &str) -> Result<File> {
-        let (path, flags) = (format!("{FOLDER}/{name}"), OFlags::WRONLY | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC);
+        let path = format!("{FOLDER}/{name}");
+        let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let create = || openat(self.hidden(), &path, flags, Mode::RUSR | Mode::WUSR);
         let mut file = create();
         if matches!(file, Err(Errno::NOENT)) {

@@ -74,7 +74,7 @@ pub(crate) fn has_birth(facts: &Statx) -> bool {
     facts.stx_mask & StatxFlags::BTIME.bits() != 0
 }
 
-/// The uid, the gid, and the mode without the bits of the type.
+/// Returns a file's uid, gid and permission bits.
 pub(crate) fn owners_and_mode(facts: &Statx) -> (u32, u32, u32) {
     (facts.stx_uid, facts.stx_gid, u32::from(facts.stx_mode) & 0o7777)
 }

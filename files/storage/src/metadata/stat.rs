@@ -75,7 +75,8 @@ impl Stat {
 
     /// The attributes as an NFS client gets them, with the host's number of links and change time.
     pub(crate) fn as_on_host(self, facts: &Statx) -> Stat {
-        // An SMB client can set the change time, and must not hide a write from the caches of NFS clients by that.
+        // An SMB client can set the change time, and must not hide a write from the caches of NFS
+        // clients by that.
         let on_host = time_of(facts.stx_ctime);
         let changed = if self.changed <= SystemTime::now() { on_host.max(self.changed) } else { on_host };
         Stat { links: facts.stx_nlink, changed, ..self }

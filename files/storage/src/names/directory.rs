@@ -240,7 +240,9 @@ impl Directory {
             || self.open_folder(name),
             |facts, (folder, actual)| {
                 // A short name can come to mean another folder without any change to this one.
-                if let Some(kept) = OpenFolder::new(folder, Some(actual.clone())).filter(|_| name.same(actual.as_str())) {
+                if name.same(actual.as_str())
+                    && let Some(kept) = OpenFolder::new(folder, Some(actual.clone()))
+                {
                     facts.names.keep_folder(name, kept);
                 }
             },

@@ -36,7 +36,7 @@ pub enum Object {
 pub struct FoundObject {
     /// The entry. It asks the mount at each call.
     pub object: Object,
-    /// The same file, which answers with the metadata that the node has read when it opened the file.
+    /// A second handle of the file. It answers with the metadata that the node read at the open.
     pub just_opened: Option<JustOpened>,
 }
 

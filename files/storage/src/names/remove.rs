@@ -26,7 +26,7 @@ pub(super) struct Unlinked {
     pub(super) file: Arc<HostFile>,
     pub(super) id: FileId,
     pub(super) kind: Kind,
-    /// The number of its names before it loses this one.
+    /// The file's link count before the unlink.
     pub(super) links: u32,
 }
 

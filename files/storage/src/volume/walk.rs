@@ -27,8 +27,9 @@ impl Volume {
         }
         let root = Directory::new(directory::open_directory(&self.0.root, ".")?, true, self)?;
         *self.0.root_id.lock() = Some(root.id);
-        if let Some((item, kept)) =
-            item.filter(|_| id == Some(root.id)).and_then(|item| Some((item, OpenFolder::new(&root, None)?)))
+        if id == Some(root.id)
+            && let Some(item) = item
+            && let Some(kept) = OpenFolder::new(&root, None)
         {
             item.facts().names.itself.get_or_insert(kept);
         }
