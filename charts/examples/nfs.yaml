@@ -4,12 +4,15 @@ smb:
   claims: [files]
 nfs:
   enabled: true
+  version3: true
 catalogSecret: tenure-catalog
 catalog:
   share:
     - name: share
       path: /shares/files
       nfs: [10.0.0.0/24]
+      nfs3: true
+      nfs_path: [/srv/nfs/share]
       nfs_root_squash: true
 networkPolicy:
   enabled: true

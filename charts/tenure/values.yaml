@@ -96,6 +96,8 @@ smb:
 # NFS 4.1 and 4.2 on port 2049 of the same service, for the shares of the catalog that have the key `nfs`. It needs smb.enabled.
 nfs:
   enabled: false
+  # Also publishes port 111 and UDP port 2049, which shares with the key `nfs3` need.
+  version3: false
   # More keys of the table [nfs], in TOML.
   config: ""
 

@@ -16,10 +16,9 @@ use cluster_tests::bench::figures::{Bench, Plan};
 use cluster_tests::bench::files;
 use cluster_tests::bench::losses;
 use cluster_tests::bench::machine::{self, Machine};
-use cluster_tests::bench::page;
 use cluster_tests::bench::report::{Figure, Report};
 use cluster_tests::bench::{clients, storage, tls};
-use cluster_tests::cluster::{Options, ensure_release};
+use cluster_tests::cluster::Options;
 use cluster_tests::etcd;
 
 /// The one of the node.
@@ -65,10 +64,6 @@ struct Arguments {
     /// Write the figures as JSON here too.
     #[arg(long)]
     json: Option<PathBuf>,
-    /// Update the rows of this page, such as docs/benchmarks.md. Needs the profile `dist` or
-    /// `release`.
-    #[arg(long, conflicts_with = "smoke")]
-    page: Option<PathBuf>,
 }
 
 /// The figures.
@@ -195,11 +190,6 @@ async fn measure(arguments: &Arguments) -> Result<Report> {
 }
 
 async fn run(arguments: &Arguments) -> Result<ExitCode> {
-    let read = |path: &PathBuf| std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()));
-    if let Some(path) = &arguments.page {
-        ensure_release().context("--page publishes only figures of optimised programs: use `cargo run --profile dist`")?;
-        page::parts(&read(path)?)?;
-    }
     let mut report = tokio::select! {
         report = measure(arguments) => report?,
         // Dropping the clusters ends their processes.
@@ -214,9 +204,6 @@ async fn run(arguments: &Arguments) -> Result<ExitCode> {
     }
     if let Some(path) = &arguments.json {
         std::fs::write(path, serde_json::to_string_pretty(&report)?).with_context(|| format!("cannot write {}", path.display()))?;
-    }
-    if let Some(path) = &arguments.page {
-        std::fs::write(path, page::updated(&read(path)?, &report)?).with_context(|| format!("cannot write {}", path.display()))?;
     }
     let missed = report.missed();
     if missed.is_empty() {

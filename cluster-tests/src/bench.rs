@@ -9,7 +9,6 @@ pub mod files;
 pub mod load;
 pub mod losses;
 pub mod machine;
-pub mod page;
 pub mod report;
 pub mod storage;
 pub mod tenure_side;

@@ -19,7 +19,7 @@ use tenure::local::{Launcher, Process, agreed_leader};
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 
-pub use binary::{ensure_release, sim, tenure};
+pub use binary::{sim, tenure};
 pub use config::{Options, Smb};
 
 /// How long three processes may take to form a cluster, and a node to catch up.

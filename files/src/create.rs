@@ -135,6 +135,8 @@ impl Share {
             maker.mark.get_or_init(|| mark);
         }
         let mut patience = Patience::default();
+        // An NFS client denies nothing to others, and may delete an open file.
+        let mut awaits_transient_opens = wanted.posix.is_none_or(|posix| posix.lasting.is_none());
         for _ in 0..TRIES_MAX {
             if !matches!(wanted.disposition, CreateDisposition::Open | CreateDisposition::Overwrite) {
                 caller.service.record_changes_at(&wanted.path).await;
@@ -152,12 +154,22 @@ impl Share {
             }
             // The node of the first request may be removing the file that it has made.
             let repeats_creation = wanted.replay && target.made;
+            let file = target.handle.key();
+            if awaits_transient_opens && !target.made && wanted.desired.contains(AccessMask::DELETE) {
+                // A transient open would delay a deletion, and forbid the rename of a folder.
+                caller.await_transient_opens(&file).await;
+            }
             match self.open_target(caller, &wanted, target, mark).await {
                 Ok(Some(created)) => return self.make_durable(caller, &wanted, created).await,
                 Ok(None) => {}
                 Err(Error::Rejected(Rejection::BeingDeleted)) if patience.wait(&caller.waiter.cancellation()).await => {}
                 Err(Error::Rejected(Rejection::DeletePending | Rejection::SharingViolation))
                     if repeats_creation && patience.wait(&caller.waiter.cancellation()).await => {}
+                Err(Error::Rejected(Rejection::SharingViolation))
+                    if awaits_transient_opens && caller.await_transient_opens(&file).await =>
+                {
+                    awaits_transient_opens = false;
+                }
                 Err(error) => return Err(error),
             }
         }

@@ -57,7 +57,7 @@ pub use recycle::Recycling;
 #[doc(hidden)]
 pub use repeats::{RepeatedChange, RepeatingClient};
 #[doc(hidden)]
-pub use rules::{ExportOptions, NfsSecurity, UnknownSecurity};
+pub use rules::{ExportOptions, NfsSecurity, UnknownOption, UnknownSecurity};
 pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, UnixRules};
 #[doc(hidden)]
 pub use security::{KerberosUser, Standing};

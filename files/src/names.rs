@@ -201,7 +201,11 @@ impl Share {
     async fn prepare_name(&self, caller: &Caller<'_>, by: By, Relocation { to, replaces, .. }: &Relocation) -> NewName {
         let folder = Folder { volume: self.volume.id(), id: to.folder };
         if let Some(file) = *replaces {
-            caller.service.tell_looks_at(&FileKey { file, ..folder.key() }).await;
+            let replaced = FileKey { file, ..folder.key() };
+            caller.service.tell_looks_at(&replaced).await;
+            if !matches!(by, By::Nfs) {
+                caller.await_transient_opens(&replaced).await;
+            }
         }
         let name = NewName::new(to.path.to_string().into(), to.folder, *replaces);
         if let By::Open(open) = by {

@@ -15,6 +15,7 @@ mod lookup_metadata;
 mod metadata;
 mod names;
 mod new;
+mod nfs3;
 mod repeats;
 mod search;
 mod smb;
@@ -34,6 +35,8 @@ pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
 pub use self::delegations::{NfsListener, NfsNotice};
 pub use self::lasting::{Holdings, OpenRequest};
 use self::lookup_metadata::LookupMetadata;
+#[doc(hidden)]
+pub use self::nfs3::TRANSIENT_OPEN_IDLE;
 pub(crate) use self::search::Searches;
 #[doc(hidden)]
 pub use self::versions::VersionId;

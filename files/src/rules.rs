@@ -14,7 +14,7 @@ use ipnet::IpNet;
 use lease::ShareId;
 use storage::{HostView, Name, Pattern, SnapshotFolder};
 
-pub use self::export::{ExportOptions, NfsSecurity, UnknownSecurity};
+pub use self::export::{ExportOptions, NfsSecurity, UnknownOption, UnknownSecurity};
 pub use self::origin::{Origin, Protocol};
 pub use self::unix::{Permissions, UnixRules};
 use crate::config::ShareConfig;
@@ -71,6 +71,15 @@ pub struct ShareSpec {
     /// NFS clients find previous versions in `.snapshot`.
     #[doc(hidden)]
     pub nfs_snapshots: bool,
+    /// Clients may also use NFS 3.
+    #[doc(hidden)]
+    pub nfs3: bool,
+    /// The absolute paths under which NFS clients find it, besides its name.
+    #[doc(hidden)]
+    pub nfs_paths: Vec<String>,
+    /// SMB clients may use it.
+    #[doc(hidden)]
+    pub smb: bool,
     /// The folder with the snapshots of its volume. None means those of CephFS.
     pub snapshots: Option<SnapshotFolder>,
     /// Why the last snapshot of its schedule has failed, or has left older ones behind.
@@ -168,6 +177,9 @@ impl From<ShareConfig> for ShareSpec {
             nfs_security: NfsSecurity::Sys,
             nfs_delegations: true,
             nfs_snapshots: true,
+            nfs3: false,
+            nfs_paths: Vec::new(),
+            smb: true,
             snapshots: None,
             schedule_problem: None,
             size: None,
@@ -249,9 +261,9 @@ impl ShareSpec {
         })
     }
 
-    /// True if this user may connect to the share.
+    /// True if this user may connect to the share with SMB.
     pub fn admits(&self, token: &Token) -> bool {
-        (self.anonymous || token.with_logon().any(|token| !token.is_anonymous())) && self.lists_admit(token)
+        self.smb && (self.anonymous || token.with_logon().any(|token| !token.is_anonymous())) && self.lists_admit(token)
     }
 
     /// True if a client with this address may use the share.

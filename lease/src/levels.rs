@@ -156,3 +156,7 @@ pub const NFS_SNAPSHOTS_KEY_SINCE: u32 = 27;
 /// From this rule level on every node reconnects an open whose path has a symbolic link.
 #[doc(hidden)]
 pub const FOLLOWED_LINKS_SINCE: u32 = 27;
+/// From this rule level on every node serves NFS 3, and knows the keys `nfs3`, `nfs_path` and `smb`
+/// and the export options `secure` and `insecure`.
+#[doc(hidden)]
+pub const NFS3_SINCE: u32 = 27;

@@ -28,6 +28,7 @@ mod lost_names;
 mod lost_opens;
 mod members;
 mod needs;
+mod nfs3;
 mod opens;
 mod others;
 mod owned;

@@ -40,6 +40,8 @@ const SUPPORTED: u128 = SETTABLE
         0, 1, 2, 3, 5, 6, 7, 8, 9, 10, 11, 13, 15, 16, 17, 18, 19, 20, 26, 27, 28, 29, 30, 31, 34, 35, 41, 45, 47, 50, 51, 52, 53,
         55, 75, 82,
     ]);
+pub(crate) const LINKS_MAX: u32 = 65_000;
+pub(crate) const NAME_BYTES_MAX: u32 = 255;
 /// More entries than a DACL has room for.
 const ACES_MAX: usize = 4096;
 /// Linux stamps files with a clock that advances only every 10 ms at worst.
@@ -209,8 +211,8 @@ impl Source {
                 20 | 55 => out.u64(index_number(id)),
                 21..=23 => out.u64(self.inodes[number - 21]),
                 27 => out.u64(FILE_BYTES_MAX),
-                28 => out.u32(65_000),
-                29 => out.u32(255),
+                28 => out.u32(LINKS_MAX),
+                29 => out.u32(NAME_BYTES_MAX),
                 30 | 31 => out.u64(DATA_BYTES_MAX.into()),
                 33 => out.u32(mode),
                 35 => out.u32(stat.links),

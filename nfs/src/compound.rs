@@ -3,7 +3,6 @@
 mod audit;
 mod data;
 mod delegations;
-mod listed_names;
 mod listing;
 mod locks;
 mod memory;
@@ -30,7 +29,6 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::data::FILE_SYNC;
 use self::delegations::Wish;
-pub(crate) use self::listed_names::Listings;
 use self::places::Current;
 use self::security::Purpose;
 use self::waiter::Patience;
@@ -38,6 +36,7 @@ use crate::client::Client;
 use crate::connection::Peer;
 use crate::credential::Credential;
 use crate::decode::{Claim, Head, OnFile, Operation, Sequence};
+use crate::entries::Change;
 use crate::gss;
 use crate::life::Life;
 use crate::onc::{self, HEAD_BYTES};
@@ -62,8 +61,8 @@ struct Compound {
     minor_version: u32,
     /// The delegation that the running OPEN asks for.
     wish: Option<Wish>,
-    /// The running operation, if the table has a change that another node has made for it.
-    repeated: Option<NfsRequest>,
+    /// The running operation, as a change of names.
+    change: Change,
     current: Option<Current>,
     saved: Option<Current>,
     cancel: CancellationToken,
@@ -92,7 +91,7 @@ pub(crate) async fn run(
     let Ok(head) = Head::decode(&mut from) else { return (onc::garbage(xid), None) };
     let (begun, cancel) = (Instant::now(), peer.hurry.child_token());
     let (credential, out) = (Arc::new(credential), onc::success(xid));
-    let (minor_version, (session, wish, repeated, current, saved, memory)) = (head.minor_version, Default::default());
+    let (minor_version, (session, wish, change, current, saved, memory)) = (head.minor_version, Default::default());
     let mut compound = Compound {
         life,
         peer,
@@ -101,7 +100,7 @@ pub(crate) async fn run(
         session,
         minor_version,
         wish,
-        repeated,
+        change,
         current,
         saved,
         cancel: cancel.clone(),
@@ -138,6 +137,9 @@ impl Compound {
         let count_at = self.out.u32(0).bytes(&head.tag).count(0).len() - 4;
         let is_spoken = head.minor_version == 1 || head.minor_version == 2 && !self.life.service.lacks_nfs_4_2();
         let mut status = if is_spoken { Status::OK } else { Status::MINOR_VERS_MISMATCH };
+        if head.minor_version == 0 {
+            self.life.warn_of_nfs_4_0(self.peer.client.ip());
+        }
         let mut is_uncached = false;
         for index in 0..head.count {
             if status != Status::OK {
@@ -293,9 +295,8 @@ impl Compound {
         }
         // A fence has caused the error, so the client can repeat the request. A failed COMMIT has changed the write verifier.
         let is_of_fence = |share| match done {
-            Err(Status::IO) => op != Op::Close && self.life.service.is_cut_off_from(share),
-            Err(Status::STALE | Status::NOENT) => self.life.service.may_miss_files_of(share),
-            _ => false,
+            Err(Status::IO) if op == Op::Close => false,
+            done => done.is_err_and(|status| self.life.is_of_fence(share, status)),
         };
         if export.as_ref().is_some_and(|export| is_of_fence(&export.share)) {
             done = Err(Status::DELAY);
@@ -336,12 +337,12 @@ impl Compound {
 
     /// The name under which the table is to remember an operation. Notes whether another node has begun or made its change.
     async fn identify(&mut self, client: &Client, operation: &Operation) -> Result<Option<NfsRequest>> {
-        self.repeated = None;
+        self.change = Change::default();
         let handles = self.current.as_ref().map(|current| (self.saved.as_ref().map(|saved| saved.handle), current.handle));
         let request = handles.and_then(|handles| repeats::request_of(client.id, &self.credential, operation, handles));
         let Some(request) = request.filter(|_| self.life.service.has_delegations()) else { return Ok(None) };
         if client.repeats.lock().may_be_repeated(request, &client.machine)? {
-            self.repeated = self.life.service.change_for(request).await?.map(|_| request);
+            self.change.repeated = self.life.service.change_for(request).await?.map(|_| request);
         }
         Ok(Some(request))
     }

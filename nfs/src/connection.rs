@@ -21,9 +21,10 @@ use crate::life::Life;
 use crate::onc::{self, Call};
 use crate::request::Request;
 use crate::session::{RECORD_BYTES_MAX, SLOTS_MAX, SessionId};
+use crate::v3::PORTMAP_PORT;
 use crate::xdr::{Reader, Writer, word};
 
-const LAST_FRAGMENT: u32 = 1 << 31;
+pub(crate) const LAST_FRAGMENT: u32 = 1 << 31;
 /// The longest record of a machine that no share admits. It only gets a refusal.
 const STRANGER_BYTES_MAX: usize = 4096;
 /// The memory of a request's task and of a short reply.
@@ -36,6 +37,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 pub(crate) struct Peer {
     pub(crate) client: SocketAddr,
     pub(crate) server: IpAddr,
+    pub(crate) server_port: u16,
     pub(crate) origin: Origin,
     pub(crate) memory: MemoryAccount,
     /// The address moves, so no request should wait for other clients any more.
@@ -48,23 +50,10 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
-    fn new(client: SocketAddr, server: IpAddr, write: Weak<Mutex<OwnedWriteHalf>>) -> Peer {
+    fn new(client: SocketAddr, server: SocketAddr, write: Weak<Mutex<OwnedWriteHalf>>) -> Peer {
         let (origin, calls) = (Origin::new(Protocol::Nfs, client.ip()), Some(BTreeMap::new()).into());
         let (memory, (hurry, sessions)) = (MemoryAccount::new(Arc::clone(&origin.client)), Default::default());
-        Peer { client, server, origin, memory, hurry, sessions, write, calls }
-    }
-
-    fn is_exported(&self, life: &Life) -> bool {
-        life.service.shares.iter().any(|slot| slot.config().exports_to(self.client.ip()))
-    }
-
-    /// Says why the server must not talk to this client at all.
-    fn refusal(&self, life: &Life) -> Option<&'static str> {
-        if !self.is_exported(life) {
-            return Some("no share has its network in the key nfs");
-        }
-        (life.config.privileged_port && self.client.port() >= 1024)
-            .then_some("its port is not below 1024, as nfs.privileged_port demands")
+        Peer { client, server: server.ip(), server_port: server.port(), origin, memory, hurry, sessions, write, calls }
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -99,7 +88,7 @@ pub(crate) async fn serve(stream: TcpStream, life: &Arc<Life>, leaving: Cancella
     let (write, stop) = (Arc::new(Mutex::new(write)), life.ended.child_token());
     if let Ok((client, server)) = ends {
         let (peer, under_way) =
-            (Arc::new(Peer::new(client, server.ip(), Arc::downgrade(&write))), Arc::new(Semaphore::new(SLOTS_MAX as usize)));
+            (Arc::new(Peer::new(client, server, Arc::downgrade(&write))), Arc::new(Semaphore::new(SLOTS_MAX as usize)));
         tokio::select! {
             Err(error) = answer_all(BufReader::new(read), &write, (life, &peer), (&under_way, &stop)) => {
                 tracing::debug!(%client, %error, "an NFS connection has ended");
@@ -126,13 +115,9 @@ async fn answer_all(
     (under_way, stop): (&Arc<Semaphore>, &CancellationToken),
 ) -> io::Result<()> {
     // Each operation checks the address again, for its own share.
-    let refusal = peer.refusal(life);
+    let refusal = life.refusal_of(peer.client);
     // rpc.gssd shows a ticket on a connection of its own, from a port that needs no privilege.
-    let may_log_on = peer.is_exported(life) && life.kerberos_domain().is_some();
-    let log = |why: &str| tracing::info!(client = %peer.client, "refusing an NFS client: {why}");
-    if let Some(why) = refusal.filter(|_| !may_log_on) {
-        log(why);
-    }
+    let may_log_on = life.exports_any_to(peer.client) && life.kerberos_domain().is_some();
     let of_stranger = STRANGER_BYTES_MAX + if may_log_on { TOKEN_BYTES_MAX } else { 0 };
     let (most, silence_max) =
         if refusal.is_some() { (of_stranger, PATIENCE) } else { (RECORD_BYTES_MAX as usize, life.config.lease_time * 2) };
@@ -148,20 +133,33 @@ async fn answer_all(
             continue;
         }
         let call = Call::decode(&mut reader).ok_or(io::ErrorKind::InvalidData)?;
+        let is_for_anybody = |call: &Call| match call.of_v3 {
+            Some(procedure) => procedure.is_for_anybody(),
+            None => call.is_null && may_log_on,
+        };
         if let (Ok(call), Some(why)) = (&call, refusal)
-            && !(call.is_null && may_log_on)
+            && !is_for_anybody(call)
         {
-            if may_log_on {
-                log(why);
-            }
+            tracing::info!(client = %peer.client, "refusing an NFS client: {why}");
             send(write, onc::refusal(call.xid)).await?;
             return Err(io::Error::other(why));
         }
-        let request = call.map_or_else(|reply| Ok(Request::Answered(reply)), |call| Request::check(life, call))?;
+        let request = match call {
+            Ok(Call { xid, of_v3: None, .. }) if peer.server_port == PORTMAP_PORT => Request::Answered(onc::no_program(xid)),
+            Ok(call) => Request::check(life, peer, call, &reader)?,
+            Err(reply) => Request::Answered(reply),
+        };
         let (write, life, peer, stop) = (Arc::clone(write), Arc::clone(life), Arc::clone(peer), stop.clone());
         // The task outlives the connection, so that the client finds the reply in its slot.
         tokio::spawn(async move {
-            let (reply, of_reply) = request.answer(life, peer, reader, length).await;
+            let Some((reply, of_reply)) = request.answer(life, Arc::clone(&peer), reader, length).await else {
+                // A client sends its unanswered requests again on a new connection. The pool ends
+                // the connection of an address that moves.
+                if !peer.hurry.is_cancelled() {
+                    stop.cancel();
+                }
+                return;
+            };
             // A long reply has its own memory charge, which replaces the request's.
             let memory = of_reply.unwrap_or(memory);
             if send(&write, reply).await.is_err() {

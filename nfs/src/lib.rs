@@ -1,5 +1,5 @@
 //! The server of a node for NFS 4.1 and 4.2 (RFC 8881, RFC 7862), over TCP with AUTH_SYS or
-//! Kerberos. It is a second front end on the file service.
+//! Kerberos. It is a second front end on the file service. The module `v3` adds NFS 3.
 //!
 //! | state | where it is | after a failover |
 //! | --- | --- | --- |
@@ -11,7 +11,9 @@
 //!
 //! Operators use it through the program `tenure`. This is no stable API.
 
+mod access;
 mod attributes;
+mod audit;
 mod callback;
 mod client;
 mod compound;
@@ -20,10 +22,16 @@ mod credential;
 mod decode;
 mod delegation;
 mod demo;
+mod entries;
+mod exports;
 mod gss;
 mod handle;
 mod life;
+mod listed_names;
+mod listing;
 mod lock_wait;
+mod namespace;
+mod old_clients;
 mod onc;
 mod op;
 mod open_files;
@@ -36,6 +44,7 @@ mod server;
 mod session;
 mod state;
 mod status;
+mod v3;
 mod xdr;
 
 pub use demo::DemoClient;
@@ -49,8 +58,11 @@ pub use server::{Clients, Config, NfsServer};
 #[doc(hidden)]
 pub fn fuzz(record: &[u8]) -> usize {
     let mut reader = xdr::Reader::new(bytes::Bytes::copy_from_slice(record));
-    let Some(Ok(_)) = onc::Call::decode(&mut reader) else { return 0 };
-    count_operations(&mut reader)
+    let Some(Ok(call)) = onc::Call::decode(&mut reader) else { return 0 };
+    match call.of_v3 {
+        Some(procedure) => v3::Operation::decode(procedure, &mut reader).is_ok().into(),
+        None => count_operations(&mut reader),
+    }
 }
 
 fn count_operations(reader: &mut xdr::Reader) -> usize {

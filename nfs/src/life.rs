@@ -16,15 +16,18 @@ use tokio_util::sync::CancellationToken;
 
 use crate::callback::Callback;
 use crate::client::{Client, ClientId};
-use crate::compound::Listings;
 use crate::credential::Credential;
 use crate::decode::Sequence;
 use crate::gss::Contexts;
+use crate::listed_names::Listings;
+use crate::namespace::Namespace;
+use crate::old_clients::OldClients;
 use crate::recall::Listener;
 use crate::server::Config;
 use crate::session::{Session, SessionId};
 use crate::state::{OpenKey, Other, Part};
 use crate::status::{Result, Status};
+use crate::v3::{LockOrder, Machines};
 
 const CLIENTS_MAX: usize = 16_384;
 const CLIENTS_PER_ADDRESS_MAX: usize = 8192;
@@ -47,6 +50,11 @@ pub(crate) struct Life {
     /// The write verifier of each volume. A client sends its uncommitted writes again when it sees another.
     verifiers: Mutex<BTreeMap<VolumeId, u64>>,
     pub(crate) listings: Listings,
+    pub(crate) namespace: Mutex<Arc<Namespace>>,
+    /// The clients of NFS 3.
+    pub(crate) machines: Machines,
+    pub(crate) lock_order: LockOrder,
+    pub(crate) old_clients: OldClients,
     /// The keys of each share at the last change of the catalog.
     shares: Mutex<BTreeMap<u64, Arc<ShareSpec>>>,
     /// The incarnation is over, and its connections and tasks with it.
@@ -57,7 +65,22 @@ impl Life {
     pub(crate) fn new(service: Arc<Service>, config: Arc<Config>, domain: Option<Domain>, ended: CancellationToken) -> Arc<Life> {
         let (contexts, clients, sessions, verifiers, listings) = Default::default();
         let shares = shares_of(&service).into();
-        let life = Arc::new(Life { service, config, domain, contexts, clients, sessions, verifiers, listings, shares, ended });
+        let life = Arc::new(Life {
+            namespace: Arc::new(Namespace::of(&service)).into(),
+            machines: Machines::default(),
+            lock_order: LockOrder::default(),
+            old_clients: OldClients::default(),
+            service,
+            config,
+            domain,
+            contexts,
+            clients,
+            sessions,
+            verifiers,
+            listings,
+            shares,
+            ended,
+        });
         life.service.listen_for_nfs(Box::new(Listener(Arc::downgrade(&life))));
         life
     }
@@ -70,6 +93,15 @@ impl Life {
 
     pub(crate) fn change_verifier(&self, share: &Share) {
         self.verifiers.lock().remove(&share.config().volume);
+    }
+
+    /// After a failed sync the host may have discarded answered writes. A new verifier makes the
+    /// volume's clients send theirs again.
+    pub(crate) fn note_sync(&self, share: &Share, synced: files::Result<()>) -> files::Result<()> {
+        if synced.is_err_and(|error| Status::from(error).fault() == Some(files::Fault::Storage)) {
+            self.change_verifier(share);
+        }
+        synced
     }
 
     /// A share as the sender of a request sees it.
@@ -148,7 +180,10 @@ impl Life {
     /// Lets the clients of an address go, because the address moves to another node.
     pub(crate) async fn detach_from(&self, server: IpAddr) {
         let clients = self.all_clients().into_iter().filter(|client| client.server == server);
-        futures::future::join_all(clients.map(async |client| self.detach(&client).await)).await;
+        let clients = futures::future::join_all(clients.map(async |client| self.detach(&client).await));
+        let machines = self.machines.all().into_iter().filter(|machine| machine.server == server);
+        let machines = futures::future::join_all(machines.map(async |machine| self.detach_machine(&machine).await));
+        futures::join!(clients, machines);
     }
 
     /// Ends a client with its opens and locks.
@@ -213,6 +248,9 @@ impl Life {
 
     /// Closes an open for an operator. Returns its file, if a client of this node has it.
     pub(crate) async fn close_for_operator(&self, id: OpenId) -> Option<String> {
+        if let Some(closed) = self.close_of_nfs3(id).await {
+            return Some(closed);
+        }
         for client in self.all_clients() {
             let path = |part: &Part| Some(part.open.as_ref().filter(|_| part.id == id)?.path().to_string());
             let path = client.states.lock().opens.values().flat_map(|state| &state.parts).find_map(path);
@@ -226,8 +264,13 @@ impl Life {
     /// Closes the opens that the present catalog would refuse. Recalls the delegations on shares
     /// whose keys have changed, because a client decides by itself who may open such a file.
     pub(crate) async fn apply_changes(self: &Arc<Self>) {
+        *self.namespace.lock() = Arc::new(Namespace::of(&self.service));
         let now = shares_of(&self.service);
         let before = std::mem::replace(&mut *self.shares.lock(), now.clone());
+        if before != now {
+            // The change may have cured the clients. Those that it has not cured will try again.
+            self.end_warnings(false);
+        }
         let mut checks = Vec::new();
         for client in self.all_clients() {
             self.close_unexported(&client).await;
@@ -261,6 +304,8 @@ impl Life {
         loop {
             tokio::time::sleep(SWEEP_EVERY).await;
             self.contexts.sweep(self.kerberos_domain().is_some());
+            self.end_warnings(true);
+            self.sweep_machines();
             for client in self.all_clients() {
                 self.sweep_delegations(&client);
                 self.recall_before_tickets_end(&client);
@@ -290,5 +335,12 @@ pub(crate) async fn close(caller: &mut Caller<'_>, part: Part) -> files::Result<
     match part.open {
         Some(open) => open.close(caller).await,
         None => caller.service.close_unused(caller.session, part.id).await,
+    }
+}
+
+impl Drop for Life {
+    /// The shares outlast an incarnation, and would keep its warnings for ever.
+    fn drop(&mut self) {
+        self.end_warnings(false);
     }
 }

@@ -1,9 +1,12 @@
 //! The headers of ONC RPC (RFC 5531).
 
+use std::ops::RangeInclusive;
+
 use identity::unix::NOBODY;
 
 use crate::credential::Credential;
 use crate::gss::{Header, Procedure};
+use crate::v3;
 use crate::xdr::{Reader, Writer};
 
 const PROGRAM: u32 = 100_003;
@@ -15,12 +18,14 @@ pub(crate) const AUTH_BYTES_MAX: usize = 400;
 /// The bytes before the results in a reply, with the record mark.
 pub(crate) const HEAD_BYTES: usize = 28;
 
-/// A call of COMPOUND, or a call of NULL with RPCSEC_GSS.
+/// A call that its header alone does not answer.
 #[derive(Debug)]
 pub(crate) struct Call {
     pub(crate) xid: u32,
     pub(crate) is_null: bool,
     pub(crate) auth: Auth,
+    /// None for NFS 4.
+    pub(crate) of_v3: Option<v3::Procedure>,
 }
 
 #[derive(Debug)]
@@ -62,11 +67,17 @@ impl Call {
         let Some(auth) = auth else { return Some(Err(denied(xid, AuthError::BadCredential))) };
         Some(match (program, version, procedure) {
             (PROGRAM, VERSION, 0) if flavor != RPCSEC_GSS => Err(success(xid)),
-            (PROGRAM, VERSION, 0 | 1) => Ok(Call { xid, is_null: procedure == 0, auth }),
-            // PROC_UNAVAIL, PROG_MISMATCH and PROG_UNAVAIL.
-            (PROGRAM, VERSION, _) => Err(reply(xid, &[0, 0, 0, 3])),
-            (PROGRAM, ..) => Err(reply(xid, &[0, 0, 0, 2, VERSION, VERSION])),
-            _ => Err(reply(xid, &[0, 0, 0, 1])),
+            (PROGRAM, VERSION, 0 | 1) => Ok(Call { xid, is_null: procedure == 0, auth, of_v3: None }),
+            (PROGRAM, VERSION, _) => Err(no_procedure(xid)),
+            _ => match v3::Program::with_number(program) {
+                Some(program) => Ok(Call {
+                    xid,
+                    is_null: procedure == 0,
+                    auth,
+                    of_v3: Some(v3::Procedure { program, version, number: procedure }),
+                }),
+                None => Err(no_program(xid)),
+            },
         })
     }
 }
@@ -81,6 +92,21 @@ fn reply(xid: u32, words: &[u32]) -> Vec<u8> {
 /// The start of a reply, which the results follow.
 pub(crate) fn success(xid: u32) -> Vec<u8> {
     reply(xid, &[0, 0, 0, 0])
+}
+
+/// PROG_UNAVAIL.
+pub(crate) fn no_program(xid: u32) -> Vec<u8> {
+    reply(xid, &[0, 0, 0, 1])
+}
+
+/// PROG_MISMATCH, with the versions that the server has.
+pub(crate) fn no_version(xid: u32, versions: &RangeInclusive<u32>) -> Vec<u8> {
+    reply(xid, &[0, 0, 0, 2, *versions.start(), *versions.end()])
+}
+
+/// PROC_UNAVAIL.
+pub(crate) fn no_procedure(xid: u32) -> Vec<u8> {
+    reply(xid, &[0, 0, 0, 3])
 }
 
 /// GARBAGE_ARGS.

@@ -8,6 +8,7 @@ use lease::FileKey;
 use rpc::proto::v1 as pb;
 
 use crate::client::Client;
+use crate::credential::Credential;
 use crate::life::Life;
 use crate::state::Part;
 
@@ -29,6 +30,7 @@ impl Life {
             let parts = parts_of(&client).into_iter().filter(|(_, part)| part.id.get() > after);
             listed.extend(parts.filter_map(|(file, part)| self.listed(&client, file, &part)));
         }
+        listed.extend(self.transient_opens(after).into_iter().map(|entry| ListedOpen { entry, unnamed: None }));
         listed
     }
 
@@ -53,9 +55,13 @@ impl Life {
 
     /// The opener's name. None for an open that another node has made.
     fn user_of(&self, part: &Part) -> Option<String> {
-        let opener = part.opener.as_ref()?;
+        part.opener.as_ref().map(|opener| self.name_of(opener))
+    }
+
+    /// The name of a request's user for administrators.
+    pub(crate) fn name_of(&self, opener: &Credential) -> String {
         let with_uid = || self.config.users.account(&Query::Sid(UnixId::User(opener.claimed_uid()).sid()));
-        Some(opener.user().is_none().then(with_uid).flatten().map_or_else(|| opener.name(), |(name, ..)| name))
+        opener.user().is_none().then(with_uid).flatten().map_or_else(|| opener.name(), |(name, ..)| name)
     }
 }
 

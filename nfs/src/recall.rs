@@ -169,6 +169,9 @@ impl Life {
         if let Some(client) = client {
             self.detach(&client).await;
         }
+        if let Some(machine) = self.machines.with_connection(connection) {
+            self.detach_machine(&machine).await;
+        }
     }
 
     /// Linux returns a delegation by sending the opens and locks under it, each with its user's

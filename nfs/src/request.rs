@@ -12,6 +12,7 @@ use crate::credential::Credential;
 use crate::gss::{Procedure, Refused, Verified};
 use crate::life::Life;
 use crate::onc::{self, Auth, AuthError, Call};
+use crate::v3;
 use crate::xdr::Reader;
 
 /// A call whose credential the server has checked.
@@ -23,6 +24,7 @@ pub(crate) enum Request {
         xid: u32,
         credential: Credential,
     },
+    V3(Box<v3::Request>),
     Logon {
         xid: u32,
         domain: Domain,
@@ -39,7 +41,12 @@ impl Request {
     ///
     /// A replay must get no reply, and a client of NFSv4 repeats a call only on a new connection.
     /// So a replay is an error, which ends the connection (RFC 8881, 2.9.2).
-    pub(crate) fn check(life: &Life, Call { xid, is_null, auth }: Call) -> io::Result<Request> {
+    pub(crate) fn check(life: &Life, peer: &Peer, call: Call, body: &Reader) -> io::Result<Request> {
+        let Call { xid, is_null, auth, of_v3 } = call;
+        if let Some(procedure) = of_v3 {
+            let checked = v3::Request::check(life, peer, xid, procedure, auth, body.clone());
+            return Ok(checked.map_or_else(Request::Answered, |request| Request::V3(Box::new(request))));
+        }
         let header = match auth {
             Auth::Plain(credential) => return Ok(Request::Plain { xid, credential }),
             Auth::Gss(header) => header,
@@ -55,9 +62,17 @@ impl Request {
         }
     }
 
-    /// Returns the reply, and the memory that counts until the reply is sent.
-    pub(crate) async fn answer(self, life: Arc<Life>, peer: Arc<Peer>, body: Reader, length: usize) -> (Vec<u8>, Option<Memory>) {
-        match self {
+    /// Returns the reply, and the memory that counts until the reply is sent. None if the client
+    /// has to send the same request again.
+    pub(crate) async fn answer(
+        self,
+        life: Arc<Life>,
+        peer: Arc<Peer>,
+        body: Reader,
+        length: usize,
+    ) -> Option<(Vec<u8>, Option<Memory>)> {
+        Some(match self {
+            Request::V3(request) => return Box::pin(request.answer(life, peer)).await,
             Request::Answered(reply) => (reply, None),
             Request::Plain { xid, credential } => {
                 Box::pin(compound::run(life, peer, credential, Arguments { xid, from: body, length })).await
@@ -72,6 +87,6 @@ impl Request {
                 };
                 (call.reply(plain).await, memory)
             }
-        }
+        })
     }
 }

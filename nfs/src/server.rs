@@ -17,16 +17,19 @@ use pool::Pool;
 use rpc::proto::v1 as pb;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::sync::CancellationToken;
 
 use crate::connection;
 use crate::life::Life;
+use crate::v3::Discovery;
 
 const CONNECTIONS_MAX: usize = 65_536;
 /// Linux opens up to 16 connections to a server.
 const CONNECTIONS_PER_ADDRESS_MAX: usize = 16_384;
 /// The pause after the host has failed to open the port, or to hand over a connection.
 const RETRY: Duration = Duration::from_millis(500);
+
+const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 
 /// The settings of the server.
 #[derive(Debug, Clone)]
@@ -49,7 +52,6 @@ pub struct Config {
 #[derive(Debug)]
 pub struct NfsServer {
     clients: Clients,
-    _stop: DropGuard,
 }
 
 /// A handle to the clients of a server. It has none while the node has no contact with the cluster.
@@ -57,7 +59,7 @@ pub struct NfsServer {
 pub struct Clients(Arc<Port>);
 
 // Programs written against commit 9c60619e may rely on these traits. They are sound, because the
-// port's mutex guards only a flag.
+// port's mutexes guard only values that are replaced whole.
 impl std::panic::UnwindSafe for Clients {}
 impl std::panic::RefUnwindSafe for Clients {}
 
@@ -66,6 +68,8 @@ impl std::panic::RefUnwindSafe for Clients {}
 struct Port {
     address: SocketAddr,
     is_open: Mutex<bool>,
+    /// The further ports of NFS 3, while a share has it.
+    discovery: Mutex<Option<Discovery>>,
     lives: watch::Receiver<Option<Arc<Life>>>,
     pool: Arc<Pool>,
     stop: CancellationToken,
@@ -89,11 +93,47 @@ impl Port {
         let is_wanted = life.service.shares.iter().any(|slot| !slot.config().nfs.is_empty());
         let failure = is_wanted.then(|| self.open().err()).flatten();
         let warning = failure.map(|error| format!("the node cannot listen on {} for its NFS clients: {error}", self.address));
+        let of_nfs3 = self.follow_nfs3(&life);
         for slot in life.service.shares.iter() {
+            let of_nfs3 = if slot.config().nfs3 { of_nfs3.clone() } else { None };
             let lacks_domain = slot.config().nfs_security > NfsSecurity::Sys && life.kerberos_domain().is_none();
             let of_domain = lacks_domain.then(|| "no NFS client can meet its nfs_security: run tenure domain join".to_owned());
-            slot.warn_of_nfs(warning.clone().or(of_domain).filter(|_| !slot.config().nfs.is_empty()));
+            slot.warn_of_nfs(warning.clone().or(of_domain).or(of_nfs3).filter(|_| !slot.config().nfs.is_empty()));
         }
+    }
+
+    /// Opens or closes the further ports of NFS 3. Returns the reason why clients cannot find them.
+    fn follow_nfs3(self: &Arc<Self>, life: &Life) -> Option<String> {
+        let mut discovery = self.discovery.lock();
+        if !life.service.shares.iter().any(|slot| slot.config().nfs3 && !slot.config().nfs.is_empty()) {
+            *discovery = None;
+            return None;
+        }
+        let start = || {
+            let port = Arc::clone(self);
+            Discovery::start(self.address, self.lives.clone(), &self.stop, move |listener| accept(listener, Arc::clone(&port)))
+        };
+        discovery.get_or_insert_with(start).problem()
+    }
+
+    /// Follows the exports until the server stops. The host can free a port at any time.
+    fn keep_following(self: &Arc<Self>) {
+        let port = Arc::clone(self);
+        tokio::spawn(self.stop.clone().run_until_cancelled_owned(async move {
+            loop {
+                let is_open = *port.is_open.lock();
+                tokio::time::sleep(if is_open { FOLLOW_EVERY } else { RETRY }).await;
+                port.follow_exports();
+            }
+        }));
+    }
+}
+
+impl Drop for NfsServer {
+    /// The host's rpcbind would go on naming the server's port.
+    fn drop(&mut self) {
+        self.clients.0.stop.cancel();
+        self.clients.0.discovery.lock().take();
     }
 }
 
@@ -113,7 +153,9 @@ impl NfsServer {
         pool: Arc<Pool>,
     ) -> io::Result<NfsServer> {
         let server = NfsServer::closed(domain, config, service, pool);
-        server.clients.0.open().map(|()| server)
+        server.clients.0.open()?;
+        server.clients.0.keep_following();
+        Ok(server)
     }
 
     /// Starts a server that listens from the first export of a share on.
@@ -125,13 +167,7 @@ impl NfsServer {
         pool: Arc<Pool>,
     ) -> NfsServer {
         let server = NfsServer::closed(domain, config, service, pool);
-        let port = Arc::clone(&server.clients.0);
-        tokio::spawn(port.stop.clone().run_until_cancelled_owned(async move {
-            while !*port.is_open.lock() {
-                tokio::time::sleep(RETRY).await;
-                port.follow_exports();
-            }
-        }));
+        server.clients.0.keep_following();
         server
     }
 
@@ -143,8 +179,8 @@ impl NfsServer {
     ) -> NfsServer {
         let (address, stop, (present, lives)) = (config.listen, CancellationToken::new(), watch::channel(None));
         tokio::spawn(stop.clone().run_until_cancelled_owned(live(Arc::new(config), domain, service, present)));
-        let port = Port { address, is_open: false.into(), lives, pool, stop: stop.clone() };
-        NfsServer { clients: Clients(Arc::new(port)), _stop: stop.drop_guard() }
+        let port = Port { address, is_open: false.into(), discovery: None.into(), lives, pool, stop };
+        NfsServer { clients: Clients(Arc::new(port)) }
     }
 
     /// Its clients.
@@ -236,14 +272,17 @@ impl Clients {
                 cipher: mechanism_from(NfsSecurity::Krb5p),
             })
         };
-        life.all_clients().into_iter().filter_map(entry).collect()
+        let of_nfs3 = life.machines.all().into_iter().filter_map(|machine| machine.listed(&life));
+        life.all_clients().into_iter().filter_map(entry).chain(of_nfs3).collect()
     }
 
     /// The recent traffic of the same clients.
     #[doc(hidden)]
     pub fn traffic(&self) -> Vec<pb::SessionTraffic> {
-        let clients = self.life().map(|life| life.all_clients()).unwrap_or_default();
-        clients.iter().filter_map(|client| Some(client.traffic.report(client.session()?))).collect()
+        let Some(life) = self.life() else { return Vec::new() };
+        let of_nfs4 = life.all_clients().into_iter().filter_map(|client| Some(client.traffic.report(client.session()?)));
+        let of_nfs3 = life.machines.all().into_iter().filter_map(|machine| Some(machine.traffic.report(machine.session()?)));
+        of_nfs4.chain(of_nfs3).collect()
     }
 
     /// The opens and delegations with an id above `after`, in any order.
@@ -254,13 +293,18 @@ impl Clients {
 
     /// The number of clients that have a session.
     pub fn count(&self) -> usize {
-        self.life().map_or(0, |life| life.clients.lock().values().filter(|client| client.session().is_some()).count())
+        let Some(life) = self.life() else { return 0 };
+        let of_nfs4 = life.clients.lock().values().filter(|client| client.session().is_some()).count();
+        of_nfs4 + life.machines.all().iter().filter(|machine| machine.session().is_some()).count()
     }
 
     /// Adds the number of clients of each share, by its id.
     pub fn count_by_share(&self, counts: &mut BTreeMap<u64, u64>) {
         for client in self.life().iter().flat_map(|life| life.all_clients()) {
             client.shares.lock().iter().for_each(|share| *counts.entry(*share).or_default() += 1);
+        }
+        for machine in self.life().iter().flat_map(|life| life.machines.all()) {
+            machine.shares.lock().iter().for_each(|share| *counts.entry(*share).or_default() += 1);
         }
     }
 

@@ -44,9 +44,9 @@ pub use ::files::{
 };
 #[doc(hidden)]
 pub use ::files::{
-    Busy, ClusterOpen, ClusterSession, Console, ExportOptions, FenceOrders, LateChange, Outage, Rates, Round, budget::Parts,
-    budget::budget_refusals, budget::host, budget::memory_in_use, budget::memory_limit, budget::memory_waits, budget::network,
-    budget::state_in_use, budget::table_room, is_at_or_below, is_wanted, means_user,
+    Busy, ClusterOpen, ClusterSession, Console, ExportOptions, FenceOrders, LateChange, NfsSecurity, Outage, Rates, Round,
+    UnknownOption, budget::Parts, budget::budget_refusals, budget::host, budget::memory_in_use, budget::memory_limit,
+    budget::memory_waits, budget::network, budget::state_in_use, budget::table_room, is_at_or_below, is_wanted, means_user,
 };
 pub use clients::{Clients, DIALECT_NAMES};
 pub use config::Config;

@@ -149,6 +149,15 @@ listen = {{ printf "%s:2049" $values.listenAddress | quote }}
 {{- end }}
 {{- end }}
 
+{{/* The further ports of NFS 3, as a list in YAML. */}}
+{{- define "tenure.nfs3Ports" -}}
+{{- if and (.Values.nfs).enabled .Values.nfs.version3 }}
+- {name: portmap, port: 111, protocol: TCP}
+- {name: portmap-udp, port: 111, protocol: UDP}
+- {name: nsm, port: 2049, protocol: UDP}
+{{- end }}
+{{- end }}
+
 {{/* The settings of the pod of a Job. */}}
 {{- define "tenure.hookPod" -}}
 restartPolicy: Never

@@ -39,6 +39,10 @@ spec:
         - port: 2049
           protocol: TCP
         {{- end }}
+        {{- range include "tenure.nfs3Ports" $ | fromYamlArray }}
+        - port: {{ .port }}
+          protocol: {{ .protocol }}
+        {{- end }}
     {{- end }}
     {{- with .Values.networkPolicy.operators }}
     # Commands that only look ask every node on the port of SMB servers.

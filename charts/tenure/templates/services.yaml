@@ -83,4 +83,10 @@ spec:
       targetPort: nfs
       protocol: TCP
     {{- end }}
+    {{- range include "tenure.nfs3Ports" . | fromYamlArray }}
+    - name: {{ .name }}
+      port: {{ .port }}
+      targetPort: {{ .name }}
+      protocol: {{ .protocol }}
+    {{- end }}
 {{- end }}

@@ -43,7 +43,13 @@ spec:
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
+        {{- $context := deepCopy .Values.podSecurityContext }}
+        {{- if include "tenure.nfs3Ports" . }}
+        {{- /* A node that is not root could not open port 111 otherwise. */}}
+        {{- $low := dict "name" "net.ipv4.ip_unprivileged_port_start" "value" "111" }}
+        {{- $_ := set $context "sysctls" (append ($context.sysctls | default list) $low) }}
+        {{- end }}
+        {{- toYaml $context | nindent 8 }}
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
@@ -111,6 +117,11 @@ spec:
             - name: nfs
               containerPort: 2049
               protocol: TCP
+            {{- end }}
+            {{- range include "tenure.nfs3Ports" . | fromYamlArray }}
+            - name: {{ .name }}
+              containerPort: {{ .port }}
+              protocol: {{ .protocol }}
             {{- end }}
           # A node reads its log when it starts, which takes longer the more is in it.
           startupProbe:

@@ -129,7 +129,7 @@ impl Report {
     }
 
     /// The machine and the peer's version.
-    pub(super) fn setting(&self) -> String {
+    fn setting(&self) -> String {
         let machine = &self.machine;
         format!(
             "{} processors ({}), load average {:.1} before and {:.1} after; 4 KiB write and fdatasync {:.3} ms, loopback round trip {:.3} ms; etcd {}",

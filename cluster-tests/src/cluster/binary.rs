@@ -28,17 +28,6 @@ pub fn sim() -> Result<&'static Path> {
     found.as_deref().map_err(|error| anyhow!("no program to run seeds with: {error}"))
 }
 
-/// Fails unless this program and the binary under test are of the profile `dist` or `release`.
-pub fn ensure_release() -> Result<()> {
-    let own = find(|folder| Ok(folder.to_owned())).map_err(|error| anyhow!(error))?;
-    let named = env::var_os(VARIABLE).map(fs::canonicalize).transpose().with_context(|| format!("{VARIABLE} names no file"))?;
-    for folder in [Some(own.as_path()), named.as_deref().and_then(Path::parent)].into_iter().flatten() {
-        let is_release = matches!(profile(folder), "dist" | "release");
-        ensure!(is_release, "the programs in {} are not of the profile `dist` or `release`", folder.display());
-    }
-    Ok(())
-}
-
 /// The Cargo profile that builds into a folder.
 fn profile(folder: &Path) -> &str {
     match folder.file_name().and_then(OsStr::to_str) {
@@ -117,10 +106,5 @@ mod tests {
     fn the_crates_of_the_binary_come_from_the_workspace() {
         assert!(crates().all(|folder| top().join(folder).join("Cargo.toml").is_file()));
         assert!(["lease", "node/domain"].iter().all(|wanted| crates().any(|folder| folder == *wanted)));
-    }
-
-    #[test]
-    fn an_unoptimised_program_is_not_taken_for_a_release() {
-        assert!(!cfg!(debug_assertions) || ensure_release().is_err());
     }
 }

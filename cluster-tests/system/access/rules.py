@@ -11,13 +11,18 @@ from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.host import equal
 from harness.raw import outcome
 from harness.raw_nfs import Nfs
+from harness.raw_nfs3 import Nfs3
 from harness.raw_smb import MAY_SET_LIST, Smb, unix_user
 
 from access import ways
 from access.ways import SNAPSHOT, TRUSTED, Way
 
 ROOT = Path(__file__).resolve().parents[3]
-REFUSALS = {"ACCESS_DENIED", "FILE_CLOSED", "ADMIN_REVOKED", "NETWORK_NAME_DELETED", "WRITE_PROTECTED", "NAME_NOT_FOUND", "PATH_NOT_FOUND", "ACCESS", "PERM", "ROFS", "NOENT", "STALE", "WRONGSEC"}
+REFUSALS = {"ACCESS_DENIED", "FILE_CLOSED", "ADMIN_REVOKED", "NETWORK_NAME_DELETED", "WRITE_PROTECTED", "NAME_NOT_FOUND", "PATH_NOT_FOUND", "ACCESS", "PERM", "ROFS", "NOENT", "STALE", "WRONGSEC", "FAILED"}
+
+WAYS = {"smb": ways.SMB, "nfs": ways.NFS, "nfs3": ways.NFS3}
+# The keys with which a share serves each protocol.
+KEYS = {"smb": [], "nfs": [EXPORTED], "nfs3": [EXPORTED, "nfs3=true"]}
 
 
 class Rule(NamedTuple):
@@ -25,7 +30,7 @@ class Rule(NamedTuple):
     action: str
     forbids_reading: bool = True
     binds_opens: bool = True
-    protocols: str = "smb nfs"
+    protocols: str = "smb nfs nfs3"
     # The keys that the share has before.
     before: str = ""
     user: str | None = "bob"
@@ -49,8 +54,11 @@ RULES = [
     Rule("encrypt=true", protocols="smb"),
     Rule("anonymous=false", protocols="smb", before="anonymous=true", user=None),
     Rule(f"hosts={TRUSTED}/32"),
-    Rule(f"nfs={TRUSTED}/32", protocols="nfs"),
-    Rule(f"{EXPORTED}(ro)", forbids_reading=False, protocols="nfs"),
+    Rule("smb=false", protocols="smb"),
+    Rule(f"nfs={TRUSTED}/32", protocols="nfs nfs3"),
+    Rule(f"{EXPORTED}(ro)", forbids_reading=False, protocols="nfs nfs3"),
+    Rule(f"{EXPORTED}(secure)", protocols="nfs nfs3"),
+    Rule("nfs3=false", protocols="nfs3"),
     Rule("nfs_security=krb5", protocols="nfs"),
     Rule("read=bob", forbids_reading=False),
     Rule("write=alice", forbids_reading=False),
@@ -62,7 +70,7 @@ RULES = [
 ]
 # The keys of a share that take no request away. A new key has to be in `RULES` or here.
 OTHER_KEYS = """
-    id path comment browseable nfs_root_squash nfs_delegations nfs_snapshots permissions admins force_user force_group create_mask directory_mask force_create_mode force_directory_mode
+    id path comment browseable nfs_path nfs_root_squash nfs_delegations nfs_snapshots permissions admins force_user force_group create_mask directory_mask force_create_mode force_directory_mode
     inherit_acls inherit_permissions lists_only show_dot_files homes hide_unreadable delete_vetoed samba_formats snapshots snapshot_every snapshot_keep retention_grace size
     max_iops max_bandwidth time_machine mac_modes mac_streams audit follow_symlinks unix_files hide_if_denied early_answers continuously_available scale_out
     force_level2_oplock restrict_exclusive_opens force_shared_delete stages_share_epoch break_timeout persistent_lease_break_timeout
@@ -84,7 +92,7 @@ def contents(folder: Path) -> dict[str, bytes | bool]:
 def cross(cluster: Cluster, top: Path, permissions: str, protocol: str, rule: Rule) -> list[str]:
     """Returns the ways whose result is wrong. The share is named after its folder."""
     share, base = top.name, f"rule-{protocol}-{RULES.index(rule)}"
-    known: list[Way] = [way for way in (ways.SMB if protocol == "smb" else ways.NFS) if rule.binds_opens or not way.is_open]
+    known: list[Way] = [way for way in WAYS[protocol] if rule.binds_opens or not way.is_open]
     # The table keeps no open for a guest who is gone.
     known = [way for way in known if rule.user or "reconnect" not in way.name]
     # A connection to the share names no file.
@@ -96,8 +104,8 @@ def cross(cluster: Cluster, top: Path, permissions: str, protocol: str, rule: Ru
     shutil.copytree(top / base, cluster.root / "copies" / SNAPSHOT / top.relative_to(cluster.root / "outer") / base)
     cluster.do("group", "set", "staff", "members=alice,bob")
     reset = [f"{key}=" for other in RULES for key in re.findall(r"^(\w+)=", other.action)]
-    cluster.do("share", "set", share, *reset, *rule.before.split(), *[EXPORTED] * (protocol == "nfs"))
-    clients = [Smb(rule.user, share) if protocol == "smb" else Nfs(UIDS["bob"]) for _ in known]
+    cluster.do("share", "set", share, *reset, *rule.before.split(), *KEYS[protocol])
+    clients = [Smb(rule.user, share) if protocol == "smb" else (Nfs if protocol == "nfs" else Nfs3)(UIDS["bob"]) for _ in known]
     above = base if protocol == "smb" else f"{share}/{base}"
     requests = [way.prepare(client, f"{above}/{way.name}") for way, client in zip(known, clients, strict=True)]
     ACTIONS.get(rule.action, lambda *_: cluster.do("share", "set", share, rule.action, on=2))(cluster, share, base)
@@ -106,7 +114,7 @@ def cross(cluster: Cluster, top: Path, permissions: str, protocol: str, rule: Ru
         before, result = contents(top / base / way.name), outcome(request)
         is_forbidden = rule.action != "nothing" and (way.changes or rule.forbids_reading)
         # With Unix permissions, a handle gives what its own file gives, whatever the folders above it allow.
-        is_forbidden &= not ((permissions, protocol) == ("unix", "nfs") and "closes" in rule.action and way.name != "look up")
+        is_forbidden &= not (permissions == "unix" and protocol != "smb" and "closes" in rule.action and way.name != "look up")
         if (result not in REFUSALS or contents(top / base / way.name) != before) if is_forbidden else result != "OK":
             wrong.append(f"{protocol}: {way.name} after {rule.action}: {result}")
     for client in clients:

@@ -6,8 +6,9 @@ from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple
 
-from harness import raw_nfs, raw_smb
+from harness import raw_nfs, raw_nfs3, raw_smb
 from harness.raw_nfs import Nfs, opaque, words
+from harness.raw_nfs3 import Lock, Nfs3, settings
 from harness.raw_smb import (
     DELETE_ON_CLOSE,
     DISPOSITION,
@@ -244,5 +245,40 @@ NFS = [
     Way("link", "names", True, False, by_handle(lambda client, folder, file: client.link(file, folder, "g"))),
 ]
 
+
+def by_handle_3(request: Callable[[Nfs3, bytes, bytes], object]) -> Callable[[Nfs3, str], Request]:
+    """A request with the handles of the folder and of its file."""
+    return lambda client, folder: partial(request, client, client.handle(folder), client.handle(f"{folder}/f"))
+
+
+def once_more(request: Callable[[Nfs3, bytes], object], client: Nfs3, folder: str) -> Request:
+    """The node may still have the file open from the first request."""
+    request(client, file := client.handle(f"{folder}/f"))
+    return partial(request, client, file)
+
+
+NFS3 = [
+    Way("get attributes", "queries", False, True, by_handle_3(lambda client, _, file: client.size(file))),
+    Way("look up", "queries", False, False, lambda client, folder: partial(client.handle, f"{folder}/f")),
+    Way("look up by handle", "queries", False, False, by_handle_3(lambda client, folder, _: client.look_up(folder, "f"))),
+    Way("look up by a mount", "", False, True, lambda client, folder: partial(client.mount, f"/{folder}")),
+    Way("read", "data", False, False, partial(once_more, Nfs3.read)),
+    Way("write", "data", True, False, partial(once_more, Nfs3.write)),
+    Way("commit", "data", False, False, by_handle_3(lambda client, _, file: client.commit(file))),
+    Way("truncate", "data", True, False, by_handle_3(lambda client, _, file: client.on(file, raw_nfs3.SETATTR, settings(size=0), words(0)))),
+    Way("list", "listing", False, False, by_handle_3(lambda client, folder, _: client.listing(folder))),
+    Way("create", "names", True, False, by_handle_3(lambda client, folder, _: client.create(folder, "g"))),
+    Way("make a folder", "names", True, False, by_handle_3(lambda client, folder, _: client.on(folder, raw_nfs3.MKDIR, opaque("g"), settings()))),
+    Way("delete", "names", True, False, by_handle_3(lambda client, folder, _: client.on(folder, raw_nfs3.REMOVE, opaque("f")))),
+    Way("rename", "names", True, False, by_handle_3(lambda client, folder, _: client.on(folder, raw_nfs3.RENAME, opaque("f"), opaque(folder), opaque("g")))),
+    Way("link", "names", True, False, by_handle_3(lambda client, folder, file: client.on(file, raw_nfs3.LINK, opaque(folder), opaque("g")))),
+    Way("lock", "", True, False, by_handle_3(lambda client, _, file: client.lock(Lock(file)))),
+    Way("test a lock", "", False, False, by_handle_3(lambda client, _, file: client.test(Lock(file)))),
+]
+
 # For each front end: its ways, and the modules that give a client nothing of a file.
-FRONT_ENDS = {"smb/src/handler": (SMB, "acknowledge close negotiate old_handle pipe posix repeats transfer"), "nfs/src/compound": (NFS, "audit delegations listed_names memory security setup versions waiter")}
+FRONT_ENDS = {
+    "smb/src/handler": (SMB, "acknowledge close negotiate old_handle pipe posix repeats transfer"),
+    "nfs/src/compound": (NFS, "audit delegations memory security setup versions waiter"),
+    "nfs/src/v3/files": (NFS3, "decode"),
+}

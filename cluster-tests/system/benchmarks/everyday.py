@@ -4,10 +4,12 @@ import os
 import statistics
 import struct
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from harness.host import PATIENCE, equal
 from harness.raw import outcome
 from harness.raw_smb import (
     CREDIT_BYTES,
@@ -34,6 +36,9 @@ TREE_FOLDERS, FILES_PER_FOLDER = 40, 25
 PROGRAM_FILES, LOG_LINES, MISSING_NAMES = 200, 100, 300
 LOOKING = {b"MxAc": b"", b"QFid": b""}
 ID_BOTH_DIRECTORY_INFORMATION, NO_MORE_FILES = 37, "NO_MORE_FILES"
+
+# The reads that have missed an answered write, by the address of their server.
+STALE_READS: Counter[str] = Counter()
 
 # A load takes one client of each node.
 Load = Callable[[list[Smb]], None]
@@ -93,6 +98,17 @@ def look_for_missing_names(clients: list[Smb]) -> None:
         assert outcome(clients[0].open, f"program/missing{number}.dll", MAY_LOOK) == "NAME_NOT_FOUND"
 
 
+def await_data(reader: Smb, file: bytes, offset: int) -> bytes:
+    """Reads again while the server reports the end of the file, as `tail -f` does."""
+    replies: list[bytes] = []
+    request = struct.pack("<HBxIQ", 49, 80, 4096, offset) + file + bytes(17)
+    deadline = time.monotonic() + PATIENCE
+    while (status := outcome(lambda: replies.append(reader.call(READ, request)))) != "OK":
+        assert status == "END_OF_FILE" and time.monotonic() < deadline, status
+        STALE_READS[reader.socket.getpeername()[0]] += 1
+    return replies[0][80:]
+
+
 def follow_log(clients: list[Smb]) -> None:
     """One client appends lines, and the clients of the other nodes read each. Nobody caches the file."""
     writer, *readers = clients
@@ -102,7 +118,7 @@ def follow_log(clients: list[Smb]) -> None:
         for offset in range(0, LOG_LINES * len(line), len(line)):
             writer.write(written, line, offset=offset)
             for reader, file in zip(readers, followed, strict=True):
-                assert reader.call(READ, struct.pack("<HBxIQ", 49, 80, 4096, offset) + file + bytes(17))[80:] == line
+                equal(await_data(reader, file, offset), line)
         for reader, file in zip(readers, followed, strict=True):
             reader.close(file)
 
@@ -142,4 +158,7 @@ def measure(clusters: list[list[str]], rounds: int) -> Times:
         first, *later = ([seconds_of(load, hosts) for hosts in clusters] for _ in range(1 + rounds))
         print(f"        {row}, for the first time: {first[0]:.2f} s beside {first[1]:.2f} s", flush=True)
         times[row] = [statistics.median(turns) for turns in zip(*later, strict=True)]
+    ours, theirs = (sum(STALE_READS.pop(host, 0) for host in hosts) for hosts in clusters)
+    print(f"        reads that have missed an answered write: {ours} beside {theirs}", flush=True)
+    equal(ours, 0)
     return times

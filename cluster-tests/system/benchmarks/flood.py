@@ -1,4 +1,4 @@
-"""Measures what a client that floods a share costs another client's small requests (docs/benchmarks.md)."""
+"""Measures what a client that floods a share costs another client's small requests."""
 
 import multiprocessing
 import statistics

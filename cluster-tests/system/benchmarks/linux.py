@@ -1,6 +1,5 @@
 """Linux' own client on small files: nodes with and without early answers, and Samba's smbd, by turns."""
 
-import re
 import statistics
 from collections import defaultdict
 
@@ -69,15 +68,7 @@ def compare(label: str, share_keys: str, bar: float | None) -> None:
     for work, (ours, smbd) in measure(share_keys, rounds).items():
         if bar and ours > bar * smbd:
             missed.append(work)
-        name = f"| {label}: {work} |"
-        # The page has smbd's time once, in the rows without early answers.
-        peer = f" {smbd:.2f} s |" if share_keys == STRICT else ""
-        row = f"{name} {ours:.2f} s |{peer} {ours / smbd:.2f} |"
-        print(f"        {row}")
-        if OPTIONS.page:
-            text, found = re.subn(f"(?m)^{re.escape(name)}.*", row, OPTIONS.page.read_text())
-            assert found, f"{OPTIONS.page} needs a row that begins with '{name}'"
-            OPTIONS.page.write_text(text)
+        print(f"        | {label}: {work} | {ours:.2f} s | {smbd:.2f} s | {ours / smbd:.2f} |")
     assert rounds < 5 or not missed, missed
 
 

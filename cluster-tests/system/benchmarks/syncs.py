@@ -1,4 +1,4 @@
-"""Times a large write to a continuously available share beside one to a plain share (docs/benchmarks.md)."""
+"""Times a large write to a continuously available share beside one to a plain share."""
 
 import statistics
 import time

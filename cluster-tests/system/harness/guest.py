@@ -38,7 +38,7 @@ CALL_SECONDS_MAX = 30
 # With these options Linux asks the server each time.
 UNCACHED = "vers=4.1,actimeo=0,lookupcache=none"
 SCRIPT = f"""
-modprobe -qa -d /run nfsv4
+modprobe -qa -d /run nfsv3 nfsv4
 hostname guest
 cd {Path(__file__).resolve().parents[1]}
 {sys.executable} -B -c 'from harness import guest_calls; guest_calls.serve()'
@@ -121,6 +121,10 @@ class Linux:
         point = next(self.points)
         self.run(f"mkdir {point}; mount -t {kind} -o {options} {source} {point}")
         return point
+
+    def start_lock_services(self) -> None:
+        """Starts the daemons that NFS 3 needs for locks. Their state is the same in each guest."""
+        self.run("mount -t tmpfs none /var/lib/nfs; mkdir /var/lib/nfs/sm /var/lib/nfs/sm.bak /run/rpcbind; rpcbind; sm-notify -f; rpc.statd --no-notify")
 
     def cannot_mount(self, source: str, options: str = "vers=4.1") -> None:
         point = next(self.points)

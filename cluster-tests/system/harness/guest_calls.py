@@ -1,5 +1,6 @@
 """The program in a guest that calls functions for a check, and the functions that Python's library lacks."""
 
+import ctypes
 import fcntl
 import itertools
 import os
@@ -92,6 +93,22 @@ def read_write_and_stat(descriptor: int) -> None:
         os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
         assert os.pread(descriptor, BLOCK, 0) == block(number)
         os.fstat(descriptor)
+
+
+def read_and_write_steadily(descriptor: int, count: int) -> None:
+    for number in range(count):
+        write(descriptor, block(number))
+        os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+        assert os.pread(descriptor, BLOCK, 0) == block(number)
+
+
+def write_without_commit(descriptor: int, data: bytes, offset: int) -> None:
+    """Returns when an NFS server has answered an unstable write."""
+    os.pwrite(descriptor, data, offset)
+    # The flags start the write in the background. Linux sends only such a write as unstable.
+    start_write, wait = 2, 4
+    for flag in (start_write, wait):
+        assert ctypes.CDLL(None).sync_file_range(descriptor, ctypes.c_int64(0), ctypes.c_int64(0), flag) == 0
 
 
 def write_and_set_attributes(descriptor: int) -> None:

@@ -83,7 +83,7 @@ def parser(description: str) -> argparse.ArgumentParser:
     group.add_argument("--check", type=existing_file, metavar="FILE", help="only check a history.jsonl again")
 
     group = flags.add_argument_group("benchmarks")
-    group.add_argument("--page", type=existing_file, metavar="FILE", help="write the figures into this page: docs/performance.md for `performance`, docs/benchmarks.md for `linux` and `catalog`")
-    group.add_argument("--delay", type=float, metavar="MS", help="for `storage`: put the nodes on machines with this round trip to each other and to all else")
+    group.add_argument("--page", type=existing_file, metavar="FILE", help="write the figures into this page: docs/performance.md for `performance`, docs/benchmarks.md for `catalog`")
+    group.add_argument("--delay", type=float, metavar="MS", help="for `storage` and `performance`: put the nodes on machines with this round trip to each other and to all else")
     group.add_argument("--figures", type=Path, metavar="FILE", help="write the figures of `storage` or `performance` to this file, as JSON")
     return flags

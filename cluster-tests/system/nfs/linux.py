@@ -31,10 +31,11 @@ NOBODY, OWNER, TEAM, STRANGER = 65534, 61001, 62001, 61002
 PAUSE_MAX = 3
 
 
-def use_files(cluster: Cluster, linux: Linux, permissions: str) -> None:
+def use_files(cluster: Cluster, linux: Linux, permissions: str, version: float = 4.1) -> None:
     """The guest changes files through n1, and looks at them through n2."""
-    host = cluster.export(permissions, f"permissions={permissions}")
-    here, there = linux.mount(f"10.0.0.1:/{permissions}"), linux.mount(f"10.0.0.2:/{permissions}", UNCACHED)
+    host = cluster.export(permissions, f"permissions={permissions}", f"nfs3={version == 3}")
+    here = linux.mount(f"10.0.0.1:/{permissions}", f"vers={version}")
+    there = linux.mount(f"10.0.0.2:/{permissions}", UNCACHED.replace("4.1", str(version)))
 
     def contents() -> None:
         data = random.Random(1).randbytes(3_000_001)

@@ -12,12 +12,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TypeVar
 
-from harness import raw_nfs, raw_smb
+from harness import raw_nfs, raw_nfs3, raw_smb
 from harness.client import ALL
 from harness.cluster import UIDS
 from harness.host import PATIENCE, equal
 from harness.raw import Refused, outcome
 from harness.raw_nfs import HardMount, Nfs, opaque, operation, to, with_mode, words
+from harness.raw_nfs3 import Nfs3, settings
 from harness.raw_posix import LinuxSmb
 from harness.raw_smb import (
     DELETE_ON_CLOSE,
@@ -362,3 +363,99 @@ class NfsClient(Client):
     def link(self) -> None:
         file = self.nfs.handle(f"{self.place.share}/{self.place.folder}/old")
         self.request(*to(file), operation(raw_nfs.SAVEFH), *to(self.folder), operation(raw_nfs.LINK, opaque("new")))
+
+
+class Nfs3Client(Client):
+    """An NFS 3 client sends the same bytes again. After JUKEBOX it takes a new XID."""
+
+    def __init__(self, place: Place) -> None:
+        super().__init__(place)
+        # The node knows a client by its address, so the two users need one each.
+        source = f"127.0.0.{UIDS[place.user] % 100 + 20}"
+        self.nfs = patiently(lambda: Nfs3(UIDS[place.user], source=source, port=nfs_port(place.node)))
+        self.folder = patiently(self.find_folder)
+
+    def find_folder(self) -> bytes:
+        self.nfs.reset()
+        self.nfs.dial(PATIENCE)
+        return self.nfs.handle(f"{self.place.share}/{self.place.folder}")
+
+    def move_to(self, node: int) -> None:
+        self.nfs.reset()
+        self.nfs.port = nfs_port(node)
+        self.nfs.dial(PATIENCE)
+
+    def leave(self) -> None:
+        self.nfs.disconnect()
+
+    def connection(self) -> socket.socket:
+        return self.nfs.socket
+
+    def request(self, procedure: int, file: bytes, *arguments: bytes) -> raw_nfs.Reader:
+        calls = [self.nfs.request(procedure, file, *arguments)]
+
+        def send() -> raw_nfs.Reader:
+            try:
+                return self.nfs.checked(calls[-1])
+            except Refused as refusal:
+                if str(refusal) == "DELAY":
+                    calls.append(self.nfs.request(procedure, file, *arguments))
+                raise
+
+        def repeat() -> raw_nfs.Reader:
+            try:
+                return send()
+            except Refused as refusal:
+                # A living node closes the connection to get the same XID again.
+                if str(refusal) == "CLOSED":
+                    self.nfs.reset()
+                    self.nfs.dial(PATIENCE)
+                raise
+
+        return self.exchange(lambda: patiently(send, "DELAY"), lambda: patiently(repeat, "DELAY", "CLOSED"))
+
+    def write_file(self, name: str, how: bytes) -> None:
+        created = self.request(raw_nfs3.CREATE, self.folder, opaque(name), how)
+        created.word()
+        file = created.opaque()
+        patiently(lambda: self.nfs.write(file, self.place.user.encode()), "DELAY")
+
+    def create(self) -> None:
+        self.write_file("new", words(raw_nfs3.EXCLUSIVE) + os.urandom(8))
+
+    def create_guarded(self) -> None:
+        self.write_file("new", words(raw_nfs3.GUARDED) + settings(0o644))
+
+    def save(self) -> None:
+        self.write_file("new", words(raw_nfs3.UNCHECKED) + settings(0o644, 0))
+
+    def refill(self) -> None:
+        self.write_file("old", words(raw_nfs3.EXCLUSIVE) + os.urandom(8))
+
+    def mkdir(self) -> None:
+        self.request(raw_nfs3.MKDIR, self.folder, opaque("new"), settings(0o755))
+
+    def symlink(self) -> None:
+        self.request(raw_nfs3.SYMLINK, self.folder, opaque("new"), settings(), opaque("old"))
+
+    def mknod(self) -> None:
+        self.request(raw_nfs3.MKNOD, self.folder, opaque("new"), words(raw_nfs3.FIFO), settings(0o640))
+
+    def remove(self) -> None:
+        self.request(raw_nfs3.REMOVE, self.folder, opaque("old"))
+
+    def rmdir(self) -> None:
+        self.nfs.on(self.folder, raw_nfs3.MKDIR, opaque("new"), settings(0o755))
+        self.request(raw_nfs3.RMDIR, self.folder, opaque("new"))
+
+    def rename(self) -> None:
+        self.request(raw_nfs3.RENAME, self.folder, opaque("old"), opaque(self.folder), opaque("new"))
+
+    def link(self) -> None:
+        self.request(raw_nfs3.LINK, self.nfs.look_up(self.folder, "old"), opaque(self.folder), opaque("new"))
+
+    def set_attributes(self) -> None:
+        self.request(raw_nfs3.SETATTR, self.nfs.look_up(self.folder, "old"), settings(0o640, 2), words(0))
+
+    def write(self) -> None:
+        self.request(raw_nfs3.WRITE, self.nfs.look_up(self.folder, "old"), bytes(8), words(3, raw_nfs3.FILE_SYNC), opaque("new"))

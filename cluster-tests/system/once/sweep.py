@@ -35,6 +35,7 @@ from once.clients import (
     Client,
     Linux,
     Mac,
+    Nfs3Client,
     NfsClient,
     Place,
     StaysAway,
@@ -89,6 +90,7 @@ def rows(kind: type[Client], *operations: str) -> Iterator[Row]:
 
 ROWS = [
     *rows(NfsClient, "create", "save", "save_with_acl", "mkdir", "symlink", "link", "rename", "remove"),
+    *rows(Nfs3Client, "create", "create_guarded", "save", "mkdir", "symlink", "mknod", "link", "rename", "remove", "rmdir", "set_attributes", "write"),
     *rows(Linux, "create", "save", "mkdir", "symlink", "link", "rename", "remove"),
     *rows(Mac, "create", "mkdir", "symlink", "rename", "remove"),
     *rows(Windows, "create", "save", "create_private", "overwrite", "mkdir"),
@@ -100,12 +102,13 @@ ROWS = [
     *(Row(kind, operation, stays_away=True) for kind in (NfsClient, Linux) for operation in ("mkdir", "symlink")),
 ]
 # Without `--faults` or `--rounds` the sweep has to end within 5 minutes. It then leaves out most
-# rows of a Mac, the slow rotations, and the rows without a rival that also have a row with one.
+# rows of a Mac and of NFS 3, the slow rotations, and the rows without a rival that also have a row with one.
 QUICK_ROWS = [
     row
     for row in ROWS
     if (row.rivalry or row.stays_away or row.operation not in RIVALS or row.kind is Windows)
     and (row.kind is Windows or row.rivalry != "rotate")
+    and (row.kind is not Nfs3Client or row.rivalry in ("create", "mkdir", "refill"))
     and (row.kind is not Mac or row.rivalry in ("mkdir", "refill"))
 ]
 
@@ -331,7 +334,7 @@ def checks_on(storage: str) -> Checks:
     with Sweep(storage) as sweep:
         sweep.form(3)
         for share in OPTIONS.shares or ["plain"]:
-            sweep.open_share(share, EXPORTED, *SHARES[share])
+            sweep.open_share(share, EXPORTED, "nfs3=true", *SHARES[share])
             for kind, row in itertools.product(map(Kind, OPTIONS.faults or ["kill"]), ROWS if OPTIONS.rounds > 1 or OPTIONS.faults else QUICK_ROWS):
                 if applies(kind, row, storage):
                     yield f"{storage}, {share}, {kind.value}: {row}", partial(sweep_row, sweep, share, row, kind)

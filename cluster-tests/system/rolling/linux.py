@@ -33,6 +33,7 @@ def mount(linux: Linux, share: str) -> dict[str, Path]:
         "smb2": linux.mount(f"//{POOL[1]}/{share}", f"{SMB},vers=3.1.1", "cifs"),
         "older": linux.mount(f"//{POOL[2]}/{share}", f"{SMB},vers=3.0", "cifs"),
         "nfs": linux.mount(f"{POOL[2]}:/{share}"),
+        "nfs3": linux.mount(f"{POOL[1]}:/{share}", "vers=3"),
     }
 
 
@@ -103,7 +104,10 @@ def programs_lose_nothing(storage: str) -> None:
     shares = OPTIONS.shares or ["plain", "available"]
     with Lab(STORAGES[storage]) as lab:
         lab.serve(shares)
-        with ThreadPoolExecutor(8 * len(shares)) as calls, booted() as linux:
+        for share in shares:
+            lab.insist("share", "set", share, "nfs3=true")
+        with ThreadPoolExecutor(10 * len(shares)) as calls, booted() as linux:
+            linux.start_lock_services()
             points = {share: mount(linux, share) for share in shares}
             running = {share: start_programs(linux, calls, points[share]) for share in shares}
             end = time.monotonic() + OPTIONS.seconds

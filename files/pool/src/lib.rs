@@ -9,6 +9,8 @@ mod address;
 mod announce;
 mod channels;
 mod clients;
+#[doc(hidden)]
+pub mod datagrams;
 mod holder;
 mod netlink;
 mod network;

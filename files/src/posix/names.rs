@@ -12,7 +12,7 @@ use crate::error::{Error, Result};
 use crate::names::{By, Entry, Retry};
 use crate::open::clear_vetoed;
 use crate::share::Cost;
-use crate::terms::{AccessMask, FileError, Name};
+use crate::terms::{AccessMask, FileError, Kind, Name};
 
 impl Inode {
     /// Fails if this user may change nothing on the share.
@@ -74,6 +74,14 @@ impl Inode {
     /// Deletes a name in this folder, whichever entry has it. Of several clients that take one name, one succeeds.
     #[boxed]
     pub async fn remove_name(&self, caller: &mut Caller<'_>, name: &Name) -> Result<()> {
+        self.remove_name_of(caller, name, None).await
+    }
+
+    /// Like [`remove_name`](Self::remove_name). With a `kind` it fails for an entry of the other
+    /// kind. Special files count as files.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn remove_name_of(&self, caller: &mut Caller<'_>, name: &Name, kind: Option<Kind>) -> Result<()> {
         // A user's home is writable, but the name of that home is not the user's.
         if self.share.is_above_homes() {
             return Err(FileError::AccessDenied.into());
@@ -81,6 +89,11 @@ impl Inode {
         let (mut folder, mut retry) = (self.clone(), Retry::new());
         loop {
             let entry = folder.look_for(caller, name).await?.ok_or(FileError::NotFound)?;
+            match (kind, entry.file_type() == FileType::Folder) {
+                (Some(Kind::File), true) => return Err(FileError::IsDirectory.into()),
+                (Some(Kind::Directory), false) => return Err(FileError::NotDirectory.into()),
+                _ => {}
+            }
             let removed = entry.remove(caller).await;
             if let Some(result) = retry.finish((entry.id(), entry.path()), removed).await {
                 return result;

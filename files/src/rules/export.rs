@@ -1,7 +1,7 @@
 //! The rules for one network of NFS clients, written as in `/etc/exports`: `10.0.0.0/24(ro)`.
 
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
 use identity::unix::NOBODY;
@@ -58,14 +58,78 @@ pub struct ExportOptions {
     squash: Option<Squash>,
     anonymous_uid: Option<u32>,
     anonymous_gid: Option<u32>,
+    /// None leaves it to the node's key `nfs.privileged_port`.
+    needs_privileged_port: Option<bool>,
+}
+
+/// The options of `/etc/exports` that tune Linux' own server, and grant or refuse nothing here.
+const IGNORED: [&str; 20] = [
+    "sync",
+    "async",
+    "wdelay",
+    "no_wdelay",
+    "subtree_check",
+    "no_subtree_check",
+    "hide",
+    "nohide",
+    "crossmnt",
+    "nocrossmnt",
+    "secure_locks",
+    "insecure_locks",
+    "auth_nlm",
+    "no_auth_nlm",
+    "acl",
+    "no_acl",
+    "pnfs",
+    "no_pnfs",
+    "nordirplus",
+    "security_label",
+];
+/// Only root can use a port below this one.
+const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
+
+/// An option of an export that the nodes cannot follow, with what to write instead.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("the option {word} {advice}")]
+pub struct UnknownOption {
+    word: String,
+    advice: &'static str,
+}
+
+impl UnknownOption {
+    fn new(word: &str) -> UnknownOption {
+        let advice = match word.split('=').next() {
+            Some("anonuid" | "anongid") => "needs a number, as in anonuid=65534",
+            Some("sec") => "holds for a whole share: leave it out, and set a key such as nfs_security=krb5",
+            Some("xprtsec") => "needs TLS, which the nodes lack: leave it out, and set nfs_security=krb5p to encrypt",
+            Some("refer" | "replicas") => "has no equivalent: leave it out, and let clients mount the other server",
+            Some("mp" | "mountpoint") => "has no equivalent: leave it out",
+            _ => "is unknown: write ro, rw, root_squash, no_root_squash, all_squash, anonuid=N, anongid=N, secure or insecure",
+        };
+        UnknownOption { word: word.to_owned(), advice }
+    }
+}
+
+/// Reads a uid or a gid. Old files write `nobody` as -2.
+fn anonymous_id(text: &str) -> Option<u32> {
+    let id = text.parse().or_else(|_| text.parse().map(i32::cast_unsigned)).ok()?;
+    (id != u32::MAX).then_some(id)
 }
 
 impl ExportOptions {
     /// Reads options such as `ro,no_root_squash`. None if one is unknown.
     pub fn parse(text: &str) -> Option<ExportOptions> {
-        let (mut options, mut squashes_all) = (ExportOptions::default(), false);
-        let id = |text: &str| text.parse().ok().filter(|id| *id != u32::MAX);
+        ExportOptions::try_parse(text).ok()
+    }
+
+    /// Like [`parse`](Self::parse), with an error that names the option.
+    #[doc(hidden)]
+    pub fn try_parse(text: &str) -> Result<ExportOptions, UnknownOption> {
+        let mut options = ExportOptions::default();
+        let mut squashes_all = false;
         for word in text.to_ascii_lowercase().split([',', ';', ' ']).filter(|word| !word.is_empty()) {
+            let id = |text| anonymous_id(text).ok_or_else(|| UnknownOption::new(word));
             match word.split_once('=').unwrap_or((word, "")) {
                 ("ro" | "rw", "") => options.read_only = word == "ro",
                 ("root_squash", "") => options.squash = Some(Squash::Root),
@@ -73,19 +137,30 @@ impl ExportOptions {
                 ("all_squash" | "no_all_squash", "") => squashes_all = word == "all_squash",
                 ("anonuid", uid) => options.anonymous_uid = Some(id(uid)?),
                 ("anongid", gid) => options.anonymous_gid = Some(id(gid)?),
-                // Most lines of `/etc/exports` have these, so they are accepted and ignored.
-                ("sync" | "async" | "subtree_check" | "no_subtree_check", "") | ("sec", "sys") => {}
-                _ => return None,
+                ("secure" | "insecure", "") => options.needs_privileged_port = Some(word == "secure"),
+                ("sec", flavors) if flavors.split(':').any(|flavor| flavor == "sys") => {}
+                ("xprtsec", modes) if modes.split(':').any(|mode| mode == "none") => {}
+                // The share's id is the fsid.
+                ("fsid", _) => {}
+                _ if IGNORED.contains(&word) => {}
+                _ => return Err(UnknownOption::new(word)),
             }
         }
-        Some(if squashes_all { ExportOptions { squash: Some(Squash::All), ..options } } else { options })
+        Ok(if squashes_all { ExportOptions { squash: Some(Squash::All), ..options } } else { options })
     }
 
     /// True if a client may get a right with these options that it lacks with the others.
     pub fn may_allow_more_than(self, other: ExportOptions) -> bool {
         let squash = |options: ExportOptions| options.squash.unwrap_or(Squash::Root);
         let has_other_ids = (self.anonymous_uid, self.anonymous_gid) != (other.anonymous_uid, other.anonymous_gid);
-        other.read_only && !self.read_only || squash(self) < squash(other) || has_other_ids
+        let admits_more_ports = self.needs_privileged_port == Some(false) && other.needs_privileged_port != Some(false);
+        other.read_only && !self.read_only || squash(self) < squash(other) || has_other_ids || admits_more_ports
+    }
+
+    /// True if nodes below [`lease::NFS3_SINCE`] cannot read these options.
+    #[doc(hidden)]
+    pub fn has_port_rule(self) -> bool {
+        self.needs_privileged_port.is_some()
     }
 
     /// The uid under which a client's user acts.
@@ -114,11 +189,20 @@ impl fmt::Display for ExportOptions {
         let mut words: Vec<String> = self.read_only.then_some("ro").into_iter().chain(squash).map(str::to_owned).collect();
         words.extend(self.anonymous_uid.map(|uid| format!("anonuid={uid}")));
         words.extend(self.anonymous_gid.map(|gid| format!("anongid={gid}")));
+        words.extend(self.needs_privileged_port.map(|needs| if needs { "secure" } else { "insecure" }.to_owned()));
         if words.is_empty() { Ok(()) } else { write!(f, "({})", words.join(",")) }
     }
 }
 
 impl ShareSpec {
+    /// True if an NFS client may send requests from its port. `is_privilege_needed` holds for a
+    /// network that has neither `secure` nor `insecure`.
+    #[doc(hidden)]
+    pub fn admits_nfs_port(&self, client: SocketAddr, is_privilege_needed: bool) -> bool {
+        client.port() < FIRST_UNPRIVILEGED_PORT
+            || !self.export_options(Some(client.ip())).needs_privileged_port.unwrap_or(is_privilege_needed)
+    }
+
     /// The options of the smallest exported network that has this client.
     pub(crate) fn export_options(&self, client: Option<IpAddr>) -> ExportOptions {
         let has_client = |network: &&IpNet| client.is_some_and(|client| network.contains(&client.to_canonical()));

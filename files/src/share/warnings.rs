@@ -1,6 +1,7 @@
 //! The warnings about a share that a node serves. `tenure doctor`, `tenure status` and the log show them.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use parking_lot::Mutex;
 
@@ -18,6 +19,8 @@ pub(crate) enum Concern {
     Snapshots,
     Recycling,
     Nfs,
+    /// This client has asked for a version of NFS that it cannot get.
+    NfsVersion(IpAddr),
     /// A panic has ended the background work that this text describes.
     Fault(&'static str),
 }
@@ -47,6 +50,12 @@ impl Slot {
     #[doc(hidden)]
     pub fn warn_of_nfs(&self, warning: Option<String>) {
         self.served_now().inspect(|share| share.warn(Concern::Nfs, warning));
+    }
+
+    /// Sets or ends the warning that a client asks for a version of NFS that it cannot get.
+    #[doc(hidden)]
+    pub fn warn_of_nfs_version(&self, client: IpAddr, warning: Option<String>) {
+        self.served_now().inspect(|share| share.warn(Concern::NfsVersion(client), warning));
     }
 }
 

@@ -49,6 +49,8 @@ pub(super) struct List {
     have_early_answers: bool,
     /// The volumes that NFS clients can reach.
     exported: BTreeSet<VolumeId>,
+    /// The volumes that NFS 3 clients can reach.
+    with_nfs3: BTreeSet<VolumeId>,
     /// The volumes on which some share has recycle bins.
     recycling: BTreeSet<VolumeId>,
 }
@@ -64,6 +66,7 @@ impl List {
             }
             list.homes = config.homes.map(|_| position).or(list.homes);
             list.exported.extend((!config.nfs.is_empty()).then_some(config.volume));
+            list.with_nfs3.extend(config.nfs3.then_some(config.volume));
             list.recycling.extend(config.recycle.as_ref().map(|_| config.volume));
             list.have_early_answers |= config.allows_early_answers();
         }
@@ -176,6 +179,10 @@ impl Shares {
     /// True if NFS clients can reach this volume through any share.
     pub(crate) fn is_exported(&self, volume: VolumeId) -> bool {
         self.list.borrow().exported.contains(&volume)
+    }
+
+    pub(crate) fn has_nfs3(&self, volume: VolumeId) -> bool {
+        self.list.borrow().with_nfs3.contains(&volume)
     }
 
     /// True if any share on this volume has recycle bins.

@@ -1,9 +1,10 @@
-//! The lines of a share's audit log for NFS operations.
+//! The lines of a share's audit log for the operations of NFS 4.
 
 use bytes::Bytes;
-use files::{Audited, Fault, Name, Share, ShareSpec};
+use files::{Audited, Share};
 
 use super::Compound;
+use crate::audit::{self, Sender};
 use crate::decode::{OnFile, Operation, Place};
 use crate::op::Op;
 use crate::status::Status;
@@ -32,42 +33,28 @@ impl Asked {
     }
 }
 
-/// The path of a file, or of its entry. A file that the node has not looked up is named by its id.
 fn path_of(file: Option<&super::Current>, name: Option<&Bytes>) -> String {
-    let name = name.and_then(|name| Name::exact(name).ok());
-    match (file.and_then(|file| file.inode.as_ref()), file.and_then(|file| file.handle.file())) {
-        (Some(inode), _) => name.iter().fold(inode.path_in_share(), |path, name| path.join(name)).to_string(),
-        (None, Some(id)) => format!("<{id}>"),
-        (None, None) => String::new(),
-    }
+    let inode = file.and_then(|file| file.inode.as_ref());
+    audit::path_of(inode, file.and_then(|file| file.handle.file()), name.map(Bytes::as_ref))
 }
 
 impl Compound {
-    /// Logs the actions that the file service has noted, and each refusal.
-    pub(super) fn audit(&self, share: &Share, (asked, mut audited): (&Asked, Vec<Audited>), status: Status) {
-        let is_refused = status.fault() == Some(Fault::Denied);
-        if is_refused && audited.is_empty() && share.config().audit {
+    pub(super) fn audit(&self, share: &Share, (asked, audited): (&Asked, Vec<Audited>), status: Status) {
+        let name_request = || {
             let subject = if asked.to.is_some() { &self.saved } else { &self.current };
             let to = asked.to.as_ref().map(|to| path_of(self.current.as_ref(), Some(to)));
-            audited.push(Audited { action: asked.action, path: path_of(subject.as_ref(), asked.name.as_ref()), to });
-        }
-        for audited in audited.iter().filter(|audited| is_refused || audited.action != Audited::OPEN) {
-            self.log(&share.config().name, audited, status);
-        }
-    }
-
-    pub(super) fn log_refused_connect(&self, share: &ShareSpec, status: Status) {
-        if share.audit {
-            self.log(&share.name, &Audited { action: "connect", path: String::new(), to: None }, status);
+            Audited { action: asked.action, path: path_of(subject.as_ref(), asked.name.as_ref()), to }
+        };
+        let config = share.config();
+        if config.audit {
+            self.sender().log_request(&config, audited, status, name_request);
         }
     }
 
-    /// Writes one line.
-    fn log(&self, share: &str, audited: &Audited, status: Status) {
+    pub(super) fn sender(&self) -> Sender<'_> {
         let current = self.current.as_ref();
         let user = current.and_then(|file| file.export.as_ref()).map_or(&self.credential, |export| &export.credential);
         let home = current.and_then(|file| file.inode.as_ref()?.share.home());
-        let (user, result) = (user.name(), if status == Status::OK { "ok" } else { status.name() });
-        audited.log_with_home((share, home.as_deref()), (&user, &self.peer.client.to_string()), result);
+        Sender { user, address: self.peer.client, home }
     }
 }

@@ -7,8 +7,8 @@ use files::posix::{FileType, Inode, NewAttributes};
 use files::{AccessMask, Caller, Error, FILE_BYTES_MAX, Open, Share, WriteAt};
 
 use super::Compound;
-use super::places::stale;
 use crate::attributes::{Fattr, MODE_UMASK};
+use crate::entries::stale;
 use crate::session::DATA_BYTES_MAX;
 use crate::state::{OpenKey, Part, READ, StateId, WRITE};
 use crate::status::{Result, Status};
@@ -84,17 +84,9 @@ impl Compound {
         let is_synced = stable != UNSTABLE || id.is_anonymous() || open.share.config().continuously_available;
         let verifier = self.life.verifier(&open.share);
         let written = open.write(caller, WriteAt::Offset(offset), data, is_synced).await;
-        self.note_sync(&open.share, written).map_err(|error| refused(error, id))?;
+        self.life.note_sync(&open.share, written).map_err(|error| refused(error, id))?;
         self.out.count(count).u32(if is_synced { FILE_SYNC } else { UNSTABLE }).u64(verifier);
         Ok(())
-    }
-
-    /// After a failed sync the host may have discarded answered writes. A new verifier makes the volume's clients send theirs again.
-    pub(super) fn note_sync(&self, share: &Share, synced: files::Result<()>) -> files::Result<()> {
-        if synced.is_err_and(|error| Status::from(error).fault() == Some(files::Fault::Storage)) {
-            self.life.change_verifier(share);
-        }
-        synced
     }
 
     pub(super) async fn commit(&mut self, caller: &mut Caller<'_>, offset: u64, count: u32) -> Result<()> {
@@ -112,7 +104,7 @@ impl Compound {
         for open in opens {
             synced = synced.and(open.sync(caller).await);
         }
-        self.note_sync(&inode.share, synced).map_err(stale)?;
+        self.life.note_sync(&inode.share, synced).map_err(stale)?;
         self.out.u64(self.life.verifier(&inode.share));
         Ok(())
     }

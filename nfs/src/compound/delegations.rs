@@ -8,10 +8,10 @@ use files::{AccessMask, Caller, Open, Share};
 use lease::{Delegation, FileKey};
 
 use super::Compound;
-use super::places::{name_of, regular, stale};
 use crate::attributes::OF_WRITES;
 use crate::decode::{self, Claim, OnFile, Operation};
 use crate::delegation::{Delegated, Stage};
+use crate::entries::{name_of, regular, stale};
 use crate::life;
 use crate::state::{OpenKey, Other, Part, READ, StateId, WRITE};
 use crate::status::{Result, Status};

@@ -1,37 +1,25 @@
-//! READDIR (RFC 8881, 18.23). A cookie is the hash of a name, and entries come in the order of their cookies. So any node can continue a listing.
+//! READDIR (RFC 8881, 18.23).
 
-use std::time::Instant;
-
-use files::posix::Inode;
-use files::{AccessMask, Caller, Name};
-use xxhash_rust::xxh3::xxh3_64;
+use files::posix::{Inode, InodeAttributes};
+use files::{AccessMask, Caller, Name, ShareSpec};
 
 use super::Compound;
-use super::listed_names::{Names, Page};
-use super::places::{of_root, stale};
+use super::places::of_made_up;
 use crate::attributes::{FILE_HANDLE, INODES, READ_ERROR, SPACE, Source, WRITE_ONLY};
+use crate::entries::stale;
 use crate::handle::FileHandle;
+use crate::listed_names::{Names, Page};
+use crate::listing::{BATCH, Listed, TAIL_BYTES, entry_behind, look_at};
+use crate::namespace::Target;
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
-
-/// The entries that the server looks at in one step.
-const BATCH: usize = 64;
-/// The end of the list, and the flag that says whether the folder has ended.
-const TAIL_BYTES: usize = 8;
-
-/// A name with its cookie, if that lies behind `after`. Cookies are positive as offsets of Linux,
-/// and 0, 1 and 2 are reserved.
-fn entry_behind(after: u64, name: &Name) -> Option<(u64, Name)> {
-    let cookie = (xxh3_64(name.host_bytes()) >> 1).max(3);
-    (cookie > after).then(|| (cookie, name.clone()))
-}
 
 impl Compound {
     pub(super) async fn read_dir(&mut self, caller: &mut Caller<'_>, cookie: u64, bytes_max: usize, wanted: u128) -> Result<()> {
         let handle = self.current()?.handle;
         Status::BAD_COOKIE.when(cookie == 1 || cookie == 2)?;
         Status::INVAL.when(wanted & WRITE_ONLY != 0)?;
-        let folder = if handle == FileHandle::Root { None } else { Some(self.folder(caller).await.map_err(not_folder)?) };
+        let folder = if handle.is_above_shares() { None } else { Some(self.folder(caller).await.map_err(not_folder)?) };
         let mut page = Page { folder: handle, after: cookie, bytes_max: bytes_max.min(self.room()) };
         let mut names = self.names_of(caller, folder.as_ref(), page).await?;
         // A handle or an attribute would give a user more than the names of a folder that this user may not traverse.
@@ -46,7 +34,9 @@ impl Compound {
         Status::TOOSMALL.when(first > end)?;
         loop {
             for batch in names.entries.chunks(BATCH) {
-                for ((cookie, name), source) in batch.iter().zip(self.sources(caller, folder.as_ref(), batch, wanted).await?) {
+                for ((cookie, name), source) in
+                    batch.iter().zip(self.sources(caller, (handle, folder.as_ref()), batch, wanted).await?)
+                {
                     let (Some(source), before) = (source, self.out.len()) else { continue };
                     self.out.flag(true).u64(*cookie).bytes(name.host_bytes());
                     if only_names && wanted != 0 {
@@ -70,65 +60,69 @@ impl Compound {
         Ok(())
     }
 
-    /// The next names of a folder, or else of the shares.
+    /// The next names of a share's folder, or else of a folder above the shares.
     async fn names_of(&self, caller: &mut Caller<'_>, folder: Option<&Inode>, page: Page) -> Result<Names> {
-        let Some(folder) = folder else {
-            let shares = self.life.service.shares.iter().filter(|slot| slot.is_working()).map(|slot| slot.config());
-            let shown = shares.filter(|share| share.browseable && share.exports_to(self.peer.client.ip()));
-            let mut entries: Vec<_> =
-                shown.filter_map(|share| entry_behind(page.after, &Name::exact(share.name.as_bytes()).ok()?)).collect();
-            entries.sort_unstable();
-            return Ok(Names { entries, is_last: true });
-        };
-        if page.after != 0
-            && let Some(names) = self.life.listings.get(page, self.client()?.since)
-        {
-            return Ok(names);
+        if let Some(folder) = folder {
+            return self.life.names_in(caller, folder, page, self.client()?.since).await;
         }
-        let read_at = Instant::now();
-        let window = folder.window(caller, move |name| entry_behind(page.after, name)).await.map_err(stale)?;
-        Ok(self.life.listings.put(page, window, read_at))
+        let view = self.life.view_of(self.peer.client);
+        let names = view.names_in(&view.path_of(page.folder).ok_or(Status::STALE)?);
+        let mut entries: Vec<_> = names.iter().filter_map(|name| entry_behind(page.after, &Name::exact(name).ok()?)).collect();
+        entries.sort_unstable();
+        Ok(Names { entries, is_last: true })
     }
 
-    /// The attributes of some entries of a folder, or else of shares. Each is none if it has gone or is hidden.
+    /// The attributes of some entries of a folder. Each is none if it has gone or is hidden.
     async fn sources(
         &self,
         caller: &mut Caller<'_>,
-        folder: Option<&Inode>,
+        (handle, folder): (FileHandle, Option<&Inode>),
         names: &[(u64, Name)],
         wanted: u128,
     ) -> Result<Vec<Option<Source>>> {
-        let source = |share: &files::Share, file: files::posix::InodeAttributes, (space, inodes)| {
-            let handle = FileHandle::File { share: share.config().share.get(), id: file.id };
-            Source { space, inodes, ..Source::new(handle, file, self.life.announced_lease()) }
-        };
         let Some(folder) = folder else {
             let mut sources = Vec::new();
             for (_, name) in names {
-                let slot = self.life.service.shares.named(&name.host_text()).ok_or(Status::DELAY)?;
-                let share = self.exported(slot.config().share.get(), &self.credential)?;
-                let mut top = share.top_inode(caller).await?.attributes(caller).await?;
-                if !self.meets_level(share.config().nfs_security) {
-                    top = files::posix::InodeAttributes { id: top.id, ..of_root() };
-                }
-                sources.push(Some(source(&share, top, (None, [0; 3]))));
+                sources.push(match self.target_in(handle, name.host_bytes()) {
+                    Ok(Target::Share(share)) => self.source_of_top(caller, &share).await?,
+                    Ok(Target::Folder(handle)) => Some(Source::new(handle, of_made_up(handle), self.life.announced_lease())),
+                    Err(_) => None,
+                });
             }
             return Ok(sources);
         };
         let space = if wanted & SPACE == 0 { None } else { Some(folder.space(caller).await?) };
         let inodes = if wanted & INODES == 0 { [0; 3] } else { folder.inode_counts(caller).await? };
-        let (listed, with_handles) = (|| names.iter().map(|(_, name)| name.clone()).collect(), wanted & FILE_HANDLE != 0);
-        if self.is_at_version() {
-            let (share, lease_time) = (folder.share.config().share.get(), self.life.announced_lease());
-            let source = |(id, file)| Source { space, inodes, ..Source::new(FileHandle::Version { share, id }, file, lease_time) };
-            let versions = folder.list_versions(caller, listed()).await.map_err(stale)?;
-            return Ok(versions.into_iter().map(|version| version.map(source)).collect());
-        }
-        let mut files = folder.list(caller, listed(), with_handles).await?;
+        let with_handles = wanted & FILE_HANDLE != 0;
+        let mut entries = look_at(caller, folder, names, with_handles).await?;
+        let files: Vec<_> = entries.iter().map(|entry| entry.map(|entry| entry.file)).collect();
         if self.recall_writers(&files, wanted).await? {
-            files = folder.list(caller, listed(), with_handles).await?;
+            entries = look_at(caller, folder, names, with_handles).await?;
         }
-        Ok(files.into_iter().map(|file| Some(source(&folder.share, file?, (space, inodes)))).collect())
+        let source = |Listed { handle, file }| Source { space, inodes, ..Source::new(handle, file, self.life.announced_lease()) };
+        let mut sources = Vec::new();
+        for ((_, name), entry) in names.iter().zip(entries) {
+            // A client would unmount the other share if a listing and a lookup differed.
+            let over = self.life.view_of(self.peer.client).share_over(folder, name.host_bytes());
+            sources.push(match over {
+                Some(share) => self.source_of_top(caller, &share).await?,
+                None => entry.map(source),
+            });
+        }
+        Ok(sources)
+    }
+
+    /// The attributes of a share's top folder. None if the share refuses the client's port.
+    async fn source_of_top(&self, caller: &mut Caller<'_>, share: &ShareSpec) -> Result<Option<Source>> {
+        if !self.life.admits(share, self.peer.client) {
+            return Ok(None);
+        }
+        let top = self.exported(share.share.get(), &self.credential)?.top_inode(caller).await?;
+        let mut file = top.attributes(caller).await?;
+        if !self.meets_level(share.nfs_security) {
+            file = InodeAttributes { id: file.id, ..of_made_up(FileHandle::Root) };
+        }
+        Ok(Some(Source::new(FileHandle::of(&top), file, self.life.announced_lease())))
     }
 }
 

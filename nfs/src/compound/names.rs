@@ -1,19 +1,15 @@
 //! The operations that change a folder: CREATE, LINK, REMOVE and RENAME. READLINK is here too.
 
+use files::Caller;
 use files::posix::{FileType, Inode, NewAttributes, SpecialKind};
-use files::{Caller, Name};
-use lease::AskedChange;
 
 use super::Compound;
 use super::data::{refused_acl, set_acl, to_set};
 use super::listing::not_folder;
-use super::places::{name_of, stale};
 use crate::attributes::{Fattr, SIZE, change, fresh_change};
+use crate::entries::{NewEntry, name_of, stale};
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
-
-/// PATH_MAX, without the null byte.
-const TARGET_BYTES_MAX: usize = 4095;
 
 /// The change attribute of a folder before an operation.
 pub(super) async fn change_of(caller: &mut Caller<'_>, folder: &Inode) -> Result<u64> {
@@ -37,42 +33,10 @@ pub(super) async fn initial_mode(
     Ok(Some(mode.unwrap_or(usual) & !0o077))
 }
 
-/// The status for a name that a client could not remove or rename.
-async fn refusal(caller: &mut Caller<'_>, folder: &Inode, name: &Name, status: Status) -> Result<Status> {
-    let is_snapshot_list = status == Status::NOENT && folder.snapshot_list(caller, name).await?.is_some();
-    Ok(if is_snapshot_list { Status::ROFS } else { status })
-}
-
 impl Compound {
     /// Appends a change_info4. It is not atomic, because other nodes may have changed the folder meanwhile.
     pub(super) fn tell_change(&mut self, before: u64) {
         self.out.flag(false).u64(before).u64(fresh_change());
-    }
-
-    /// The entry that a lost node has made for this request.
-    pub(super) async fn made_before(
-        &self,
-        caller: &mut Caller<'_>,
-        folder: &Inode,
-        name: &Name,
-        wanted: (FileType, &[u8]),
-    ) -> Result<Option<Inode>> {
-        let Some(request) = self.repeated else { return Ok(None) };
-        caller.await_first_try(request).await?;
-        let Some(found) = folder.look_for(caller, name).await? else { return Ok(None) };
-        Ok(found.is_of_earlier_try(caller, wanted).await?.then_some(found))
-    }
-
-    /// Turns an error into success, if the cause is the change that a lost node has made for this request.
-    async fn unless_repeated(&self, status: Status, of_repeat: Status) -> Result<()> {
-        let Some(request) = self.repeated.filter(|_| status == of_repeat) else { return Err(status) };
-        match self.life.service.change_for(request).await? {
-            Some(AskedChange::Done(_)) => Ok(()),
-            // The table does not know yet whether the lost node or another client has changed the
-            // name. A node is about to find out.
-            Some(_) => Err(Status::DELAY),
-            None => Err(status),
-        }
     }
 
     pub(super) async fn create(
@@ -84,17 +48,11 @@ impl Compound {
     ) -> Result<()> {
         let (folder, name) = (self.folder(caller).await.map_err(not_folder)?, name_of(name)?);
         let ((_, new), before) = (to_set(&folder.share, attributes).await?, change_of(caller, &folder).await?);
-        Status::NAMETOOLONG.when(target.len() > TARGET_BYTES_MAX)?;
-        Status::INVAL.when(kind == Some(SpecialKind::Symlink) && target.is_empty() || target.contains(&0))?;
-        let wanted = (kind.map_or(FileType::Folder, FileType::Special), target);
-        let initial_mode = initial_mode(caller, &folder, wanted.0, new.mode, attributes).await?;
-        let made = match (self.made_before(caller, &folder, &name, wanted).await?, kind) {
-            (Some(made), _) => made.record(caller).await?,
-            (None, None) => folder.make_folder(caller, name, initial_mode).await?,
-            (None, Some(kind)) => folder.make_special(caller, name, kind, target.to_vec()).await?,
-        };
-        let bits = initial_mode.filter(|_| kind.is_some_and(|kind| kind != SpecialKind::Symlink));
-        made.set(caller, NewAttributes { mode: bits, ..new }).await?;
+        let entry = NewEntry { kind, target };
+        entry.check()?;
+        let initial_mode = initial_mode(caller, &folder, entry.file_type(), new.mode, attributes).await?;
+        let made = self.change.make(caller, &folder, name, entry, initial_mode).await?;
+        made.set(caller, NewAttributes { mode: entry.later_mode(initial_mode), ..new }).await?;
         set_acl(caller, &made, attributes).await?;
         self.tell_change(before);
         self.out.bitmap(attributes.mask & !SIZE);
@@ -113,13 +71,7 @@ impl Compound {
     pub(super) async fn remove(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         let folder = self.folder(caller).await.map_err(not_folder)?;
         let before = change_of(caller, &folder).await?;
-        let name = name_of(name)?;
-        if !folder.share.was_done_before(caller).await?
-            && let Err(error) = folder.remove_name(caller, &name).await
-            && let Err(status) = self.unless_repeated(error.into(), Status::NOENT).await
-        {
-            return Err(refusal(caller, &folder, &name, status).await?);
-        }
+        self.change.remove(caller, &folder, &name_of(name)?, None).await?;
         self.tell_change(before);
         Ok(())
     }
@@ -146,12 +98,7 @@ impl Compound {
     pub(super) async fn link(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         let (file, folder) = self.saved_and_folder(caller).await?;
         let before = change_of(caller, &folder).await?;
-        if !folder.share.was_done_before(caller).await?
-            && let Err(error) = file.link(caller, &folder, name_of(name)?).await
-        {
-            self.unless_repeated(error.into(), Status::EXIST).await?;
-            Status::EXIST.when(folder.lookup(caller, name_of(name)?).await?.id() != file.id())?;
-        }
+        self.change.link(caller, &file, &folder, name_of(name)?).await?;
         self.note_changed();
         self.tell_change(before);
         Ok(())
@@ -164,15 +111,7 @@ impl Compound {
         let new = name_of(new)?;
         let of_source = change_of(caller, &from).await?;
         let of_target = if to.id() == from.id() { of_source } else { change_of(caller, &to).await? };
-        let renamed =
-            if from.share.was_done_before(caller).await? { Ok(true) } else { from.rename_name(caller, &old, (&to, &new)).await };
-        let has_changed = match renamed {
-            Ok(has_changed) => has_changed,
-            Err(error) => match self.unless_repeated(error.into(), Status::NOENT).await {
-                Ok(()) => true,
-                Err(status) => return Err(refusal(caller, &from, &old, status).await?),
-            },
-        };
+        let has_changed = self.change.rename(caller, &from, &old, &to, &new).await?;
         for before in [of_source, of_target] {
             self.out.flag(false).u64(before).u64(if has_changed { fresh_change() } else { before });
         }

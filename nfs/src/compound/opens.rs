@@ -9,10 +9,11 @@ use lease::{ByteRange, Rejection};
 use super::Compound;
 use super::data::{set_acl, to_set};
 use super::names::{change_of, initial_mode};
-use super::places::{Export, name_of, regular};
+use super::places::Export;
 use crate::attributes::{SIZE, fresh_change};
 use crate::client::Client;
 use crate::decode::{self, Creation};
+use crate::entries::{name_of, regular};
 use crate::life;
 use crate::state::{OpenKey, Other, Part, READ, StateId, WRITE, open_key};
 use crate::status::{Result, Status};
@@ -62,7 +63,7 @@ impl Compound {
                 Ok(true) => return Ok(()),
                 Ok(false) => Status::STALE.when(asked.name.is_none())?,
                 // The client's previous node has cancelled the create and removed the file.
-                Err(Status::NOENT) if self.repeated.is_some() && tries == 0 => {}
+                Err(Status::NOENT) if self.change.repeated.is_some() && tries == 0 => {}
                 Err(status) => return Err(status),
             }
         }
@@ -103,7 +104,7 @@ impl Compound {
         let mut inode = if let Some(name) = &asked.name {
             let (folder, name) = (self.folder(caller).await?, name_of(name)?);
             if asked.create.as_ref().is_some_and(|how| !how.guarded) {
-                is_made_before = self.made_before(caller, &folder, &name, (FileType::File, &[])).await?.is_some();
+                is_made_before = self.change.made_before(caller, &folder, &name, (FileType::File, &[])).await?.is_some();
             }
             match (folder.look_for(caller, &name).await?, &asked.create) {
                 (Some(found), None | Some(Creation { guarded: false, .. })) => match regular(found)?.record(caller).await {
@@ -166,12 +167,15 @@ impl Compound {
         let stored =
             if let Some(found) = found.as_ref().filter(|_| verifier.is_some()) { found.verifier(caller).await? } else { None };
         let mut is_own = stored.is_some() && stored == verifier;
-        if self.repeated.is_some() {
+        if self.change.repeated.is_some() {
             // The name was free at the first try, so that try created any file with this client's
             // verifier.
             let marked = found.clone().filter(|_| stored.is_some_and(|stored| stored[..8] == own(0)[..8]));
-            let made =
-                if marked.is_some() { marked } else { self.made_before(caller, folder, name, (FileType::File, &[])).await? };
+            let made = if marked.is_some() {
+                marked
+            } else {
+                self.change.made_before(caller, folder, name, (FileType::File, &[])).await?
+            };
             if let Some(made) = made {
                 made.set_verifier(caller, *verifier.get_or_insert_with(|| own(rand::random()))).await?;
                 is_own = true;
@@ -189,7 +193,7 @@ impl Compound {
             // The verifier fits, and the open of the client's first try is in the way.
             (Err(Error::Rejected(Rejection::SharingViolation)), Some(found)) if is_held(&found) => return Ok((found, None, true)),
             // The node of the first try is removing the file that it has made.
-            (Err(Error::Rejected(Rejection::DeletePending)), _) if self.repeated.is_some() => return Err(Status::DELAY),
+            (Err(Error::Rejected(Rejection::DeletePending)), _) if self.change.repeated.is_some() => return Err(Status::DELAY),
             (made, _) => made?,
         };
         let (inode, is_new) = (made.open.inode_in(&folder.share), made.action == CreateAction::Created || how.guarded);

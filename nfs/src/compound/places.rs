@@ -6,29 +6,23 @@ use std::time::Instant;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use files::posix::{FileType, Inode, InodeAttributes, SpecialKind};
-use files::{AccessMask, Attributes, Caller, Error, FileError, Kind, Name, Share, ShareSpec, Standing, Stat};
+use files::{AccessMask, Attributes, Caller, Kind, Share, ShareSpec, Standing, Stat};
 use identity::Token;
 use lease::{FileId, FileKey};
 
 use super::Compound;
+use crate::access;
 use crate::attributes::{ACL, Fattr, INODES, READ_ERROR, SPACE, Source, WRITE_ONLY};
 use crate::credential::Credential;
 use crate::decode::Place;
+use crate::entries::{self, name_of, regular, stale};
 use crate::handle::FileHandle;
+use crate::namespace::{self, Target};
 use crate::op::Op;
 use crate::rights::OpenUser;
 use crate::state::StateId;
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
-
-/// The bits of ACCESS.
-const READ: u32 = 1;
-const LOOKUP: u32 = 2;
-const MODIFY_AND_EXTEND: u32 = 4 | 8;
-const DELETE: u32 = 0x10;
-const EXECUTE: u32 = 0x20;
-const READ_AND_LIST_XATTRS: u32 = 0x40 | 0x100;
-const WRITE_XATTRS: u32 = 0x80;
 
 /// A share, and the user as whom the request acts on it.
 #[derive(Debug, Clone)]
@@ -66,20 +60,16 @@ pub(super) struct Current {
 
 const ROOT: Current = Current { handle: FileHandle::Root, export: None, inode: None, state: None };
 
-pub(super) fn name_of(bytes: &[u8]) -> Result<Name> {
-    Status::INVAL.when(bytes.is_empty())?;
-    Ok(Name::exact(bytes)?)
-}
-
-/// A file that is gone has a stale handle.
-pub(super) fn stale(error: Error) -> Status {
-    if matches!(error, Error::File(FileError::NotFound | FileError::PathNotFound)) { Status::STALE } else { error.into() }
-}
-
 impl Compound {
     pub(super) async fn at_place(&mut self, caller: &mut Caller<'_>, operation: Place) -> Result<()> {
         match operation {
-            Place::PutRoot => self.current = Some(ROOT),
+            Place::PutRoot => {
+                self.current = Some(ROOT);
+                let at_root = self.life.view_of(self.peer.client).share_at(&[]);
+                if let Some(share) = at_root {
+                    self.enter_top(caller, &share).await?;
+                }
+            }
             Place::Put(bytes) => {
                 let handle = FileHandle::decode(&bytes)?;
                 self.current = Some(Current { handle, ..ROOT });
@@ -123,9 +113,9 @@ impl Compound {
 
     /// Logs a refusal in the share's audit log.
     fn is_exported(&self, share: &ShareSpec) -> bool {
-        let is_exported = share.exports_to(self.peer.client.ip());
+        let is_exported = self.life.admits(share, self.peer.client);
         if !is_exported {
-            self.log_refused_connect(share, Status::ACCESS);
+            self.sender().log_refused_connect(share, Status::ACCESS);
         }
         is_exported
     }
@@ -141,10 +131,17 @@ impl Compound {
         Ok(Export { share, token, credential, standing, is_for_cleanup: false })
     }
 
-    /// The keys of an exported share.
-    pub(super) fn share_named(&self, name: &[u8]) -> Result<Arc<ShareSpec>> {
-        let slot = self.life.service.shares.named(&name_of(name)?.host_text());
-        slot.map(|slot| slot.config()).filter(|share| self.is_exported(share)).ok_or(Status::NOENT)
+    /// The meaning of a name in a folder above the shares.
+    pub(super) fn target_in(&self, folder: FileHandle, name: &[u8]) -> Result<Target> {
+        let view = self.life.view_of(self.peer.client);
+        let mut path = view.path_of(folder).ok_or(Status::STALE)?;
+        path.push(name_of(name)?.host_bytes().to_vec());
+        view.target_at(&path).ok_or_else(|| {
+            if let Some(share) = view.any_share_at(&path) {
+                self.sender().log_refused_connect(&share, Status::ACCESS);
+            }
+            Status::NOENT
+        })
     }
 
     /// The current file's key in the table.
@@ -196,9 +193,8 @@ impl Compound {
 
     /// Makes a file of the current share the current one.
     pub(super) fn enter(&mut self, inode: Inode) -> Result<()> {
-        let (current, share) = (self.current()?, inode.share.config().share.get());
-        let handle = inode.version_id().map_or(FileHandle::File { share, id: inode.id() }, |id| FileHandle::Version { share, id });
-        (current.handle, current.inode, current.state) = (handle, Some(inode), None);
+        let current = self.current()?;
+        (current.handle, current.inode, current.state) = (FileHandle::of(&inode), Some(inode), None);
         Ok(())
     }
 
@@ -217,51 +213,68 @@ impl Compound {
     }
 
     pub(super) async fn lookup(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
-        if self.current()?.handle != FileHandle::Root {
-            let (folder, name) = (self.folder(caller).await?, name_of(name)?);
-            let found = match folder.lookup(caller, name.clone()).await {
-                Err(Error::File(FileError::NotFound)) => folder.snapshot_list(caller, &name).await?.ok_or(Status::NOENT)?,
-                found => found?,
-            };
-            return self.enter(found);
+        let handle = self.current()?.handle;
+        let target = if handle.is_above_shares() {
+            self.target_in(handle, name)?
+        } else {
+            let folder = self.folder(caller).await?;
+            let over = self.life.view_of(self.peer.client).share_over(&folder, name);
+            match over {
+                Some(share) => Target::Share(share),
+                None => match entries::look_up(caller, &folder, &name_of(name)?).await {
+                    Err(Status::NOENT) => self.life.view_of(self.peer.client).target_through(&folder, name).ok_or(Status::NOENT)?,
+                    found => return self.enter(found?),
+                },
+            }
+        };
+        match target {
+            Target::Share(share) => {
+                self.check_level(&share)?;
+                self.enter_top(caller, &share).await
+            }
+            Target::Folder(handle) => {
+                self.current = Some(Current { handle, ..ROOT });
+                Ok(())
+            }
         }
-        let config = self.share_named(name)?;
-        self.check_level(&config)?;
-        let export = self.export(config.share.get(), Arc::clone(&self.credential)).await?;
+    }
+
+    /// Makes the top folder of a share the current file.
+    async fn enter_top(&mut self, caller: &mut Caller<'_>, share: &ShareSpec) -> Result<()> {
+        let export = self.export(share.share.get(), Arc::clone(&self.credential)).await?;
         let top = export.share.top_inode(caller).await?;
         self.current()?.export = Some(export);
         self.enter(top)
     }
 
     pub(super) async fn lookup_parent(&mut self, caller: &mut Caller<'_>) -> Result<()> {
-        let export = self.current()?.export.clone().ok_or(Status::NOENT)?;
-        match self.folder(caller).await?.parent_in(caller, &export.share).await? {
-            Some(parent) => self.enter(parent)?,
-            None => self.current = Some(ROOT),
-        }
+        let Current { handle, export, .. } = self.current()?.clone();
+        let path = match export {
+            Some(export) => {
+                if let Some(parent) = self.folder(caller).await?.parent_in(caller, &export.share).await? {
+                    return self.enter(parent);
+                }
+                let share = export.share.config();
+                namespace::path_of(share.nfs_paths.first().unwrap_or(&share.name).as_bytes())
+            }
+            None => self.life.view_of(self.peer.client).path_of(handle).ok_or(Status::STALE)?,
+        };
+        let (_, parent) = path.split_last().ok_or(Status::NOENT)?;
+        self.current = Some(Current { handle: namespace::handle_of(parent), ..ROOT });
         Ok(())
     }
 
     async fn access(&mut self, caller: &mut Caller<'_>, asked: u32) -> Result<()> {
-        let (rights, is_folder) = if self.current()?.handle == FileHandle::Root {
+        let (rights, is_folder) = if self.current()?.handle.is_above_shares() {
             (AccessMask::READ_DATA | AccessMask::EXECUTE, true)
         } else {
             let inode = self.inode(caller).await?;
             (inode.rights(caller).await.map_err(stale)?, inode.file_type() == FileType::Folder)
         };
-        let needs = [
-            (READ, AccessMask::READ_DATA),
-            (MODIFY_AND_EXTEND, AccessMask::WRITE_DATA),
-            (DELETE, AccessMask::DELETE_CHILD),
-            (LOOKUP | EXECUTE, AccessMask::EXECUTE),
-            (READ_AND_LIST_XATTRS, AccessMask::READ_EA),
-            (WRITE_XATTRS, AccessMask::WRITE_EA),
-        ];
         let has_xattrs = self.client()?.minor_version.load(Ordering::Relaxed) > 1;
-        let of_xattrs = if has_xattrs { READ_AND_LIST_XATTRS | WRITE_XATTRS } else { 0 };
-        let supported = asked & (READ | MODIFY_AND_EXTEND | of_xattrs | if is_folder { LOOKUP | DELETE } else { EXECUTE });
-        let allowed: u32 = needs.into_iter().filter(|(_, need)| rights.contains(*need)).map(|(bits, _)| bits).sum();
-        self.out.u32(supported).u32(supported & allowed);
+        let of_xattrs = if has_xattrs { access::OF_XATTRS } else { 0 };
+        let supported = asked & (access::meaningful(is_folder) | of_xattrs);
+        self.out.u32(supported).u32(supported & access::allowed_by(rights));
         Ok(())
     }
 
@@ -269,7 +282,7 @@ impl Compound {
     pub(super) async fn source(&mut self, caller: &mut Caller<'_>, wanted: u128) -> Result<Source> {
         let (handle, lease_time) = (self.current()?.handle, self.life.announced_lease());
         Status::INVAL.when(wanted & WRITE_ONLY != 0)?;
-        let Some(share) = handle.share() else { return Ok(Source::new(handle, of_root(), lease_time)) };
+        let Some(share) = handle.share() else { return Ok(Source::new(handle, of_made_up(handle), lease_time)) };
         let mut source = Source::new(handle, self.attributes(caller, share).await?, lease_time);
         if self.recall_writers(&[Some(source.file)], wanted).await? {
             // The inode may have kept the attributes from its lookup.
@@ -305,19 +318,11 @@ impl Compound {
     }
 }
 
-pub(super) fn regular(inode: Inode) -> Result<Inode> {
-    match inode.file_type() {
-        FileType::File => Ok(inode),
-        FileType::Folder => Err(Status::ISDIR),
-        FileType::Special(SpecialKind::Symlink) => Err(Status::SYMLINK),
-        FileType::Special(_) => Err(Status::WRONG_TYPE),
-    }
-}
-
-/// The folder of all shares always counts as changed, so that clients see a new share at once.
-pub(super) fn of_root() -> InodeAttributes {
+/// A folder above the shares always counts as changed, so that clients see a new share at once.
+pub(super) fn of_made_up(folder: FileHandle) -> InodeAttributes {
+    let id = if let FileHandle::Above(hash) = folder { FileId::from_u128(hash.into()) } else { FileId::default() };
     let (created, accessed, written, changed) = (UNIX_EPOCH, UNIX_EPOCH, UNIX_EPOCH, SystemTime::now());
     let (kind, attributes) = (Kind::Directory, Attributes::DIRECTORY);
     let stat = Stat { kind, size: 0, allocated: 0, links: 1, created, accessed, written, changed, ea_bytes: 0, attributes };
-    InodeAttributes { id: FileId::default(), file_type: FileType::Folder, uid: 0, gid: 0, mode: 0o555, stat }
+    InodeAttributes { id, file_type: FileType::Folder, uid: 0, gid: 0, mode: 0o555, stat }
 }

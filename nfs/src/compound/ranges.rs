@@ -29,7 +29,7 @@ impl Compound {
                     open.reserve(caller, offset, length).await
                 };
                 changed.map_err(|error| refused(error, state))?;
-                self.note_sync(&open.share, open.sync(caller).await).map_err(|error| refused(error, state))
+                self.life.note_sync(&open.share, open.sync(caller).await).map_err(|error| refused(error, state))
             }
             OnRange::Copy { states, offsets, length } => Box::pin(self.copy(caller, states, offsets, length)).await,
         }
@@ -53,7 +53,7 @@ impl Compound {
         // A length of 0 means all up to the end.
         let length = if length == 0 { u64::MAX } else { length }.min(FILE_BYTES_MAX - offsets.1);
         let copied = target.copy_range(caller, &*source.0?, offsets, length).await.map_err(|error| refused(error, to))?;
-        self.note_sync(&target.share, target.sync(caller).await).map_err(|error| refused(error, to))?;
+        self.life.note_sync(&target.share, target.sync(caller).await).map_err(|error| refused(error, to))?;
         // No stateid for a callback, and the copy was consecutive and synchronous.
         self.out.count(0).u64(copied).u32(FILE_SYNC).u64(self.life.verifier(&target.share)).flag(true).flag(true);
         Ok(())

@@ -7,13 +7,14 @@ use files::posix::Inode;
 use files::{AccessMask, Caller, NfsSecurity};
 
 use super::Compound;
-use super::places::{Export, stale};
+use super::places::Export;
 use crate::attributes::ACL;
 use crate::client::Client;
 use crate::credential::Credential;
 use crate::decode::{OnFile, Operation, Place, StateProtection};
+use crate::entries::stale;
 use crate::gss::{KERBEROS_OIDS, SERVICES};
-use crate::handle::FileHandle;
+use crate::namespace::Target;
 use crate::onc::{AUTH_SYS, RPCSEC_GSS};
 use crate::op::Op;
 use crate::state::{OpenKey, Part, StateId, WRITE};
@@ -115,7 +116,9 @@ impl Compound {
 
     /// Fails with WRONGSEC below the share's level, and audits that.
     pub(super) fn check_level(&self, share: &files::ShareSpec) -> Result<()> {
-        Status::WRONGSEC.when(!self.meets_level(share.nfs_security)).inspect_err(|status| self.log_refused_connect(share, *status))
+        Status::WRONGSEC
+            .when(!self.meets_level(share.nfs_security))
+            .inspect_err(|status| self.sender().log_refused_connect(share, *status))
     }
 
     /// The sender of the OPEN behind a stateid of the current file. None after a failover, and for
@@ -206,10 +209,16 @@ impl Compound {
         });
         let mut named = None;
         if let Place::SecurityInfo(name) = operation {
-            if current.handle == FileHandle::Root {
-                named = Some(self.share_named(name)?);
+            if current.handle.is_above_shares() {
+                if let Target::Share(share) = self.target_in(current.handle, name)? {
+                    named = Some(share);
+                }
             } else if may_look {
-                self.lookup(caller, name).await?;
+                let folder = self.folder(caller).await?;
+                named = self.life.view_of(self.peer.client).share_over(&folder, name);
+                if named.is_none() {
+                    self.lookup(caller, name).await?;
+                }
             }
         } else if may_look && matches!(operation, Place::SecurityInfoNoName { parent: true }) {
             self.lookup_parent(caller).await?;

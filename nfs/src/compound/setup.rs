@@ -197,6 +197,7 @@ impl Compound {
         self.out.extend(&created.insert((number, reply)).1);
         self.life.sessions.lock().insert(id, Arc::new(session));
         self.bind(id);
+        self.life.end_warning_of(self.peer.client.ip());
         client.renew();
         Ok(())
     }

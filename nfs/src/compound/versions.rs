@@ -7,9 +7,10 @@ use files::{AccessMask, Caller};
 
 use super::Compound;
 use super::opens::modes;
-use super::places::{Current, name_of, regular, stale};
+use super::places::Current;
 use crate::attributes::SIZE;
 use crate::decode::{self, OnFile, OnRange, OnXattr};
+use crate::entries::{name_of, regular, stale};
 use crate::handle::FileHandle;
 use crate::op::Op;
 use crate::state::{Other, StateId, WRITE};

@@ -4,8 +4,8 @@ use files::{Caller, Error, FileError};
 
 use super::Compound;
 use super::names::change_of;
-use super::places::stale;
 use crate::decode::OnXattr;
+use crate::entries::stale;
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
 

@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::Deref;
 
 use lease::{
-    DISABLED_USERS_SINCE, MACS_SINCE, NFS_KERBEROS_SINCE, NFS_SNAPSHOTS_KEY_SINCE, QUOTAS_SINCE, RETENTION_GRACE_SINCE,
+    DISABLED_USERS_SINCE, MACS_SINCE, NFS_KERBEROS_SINCE, NFS_SNAPSHOTS_KEY_SINCE, NFS3_SINCE, QUOTAS_SINCE, RETENTION_GRACE_SINCE,
     UNIX_FILES_SINCE,
 };
 
@@ -96,7 +96,10 @@ share_keys! {
     WRITE: Key("write", Type::Names);
     DENY_WRITE: Key("deny_write", Type::Names);
     HOSTS: Key("hosts", Type::Networks);
+    SMB: Flag("smb", true) since NFS3_SINCE;
     NFS: Key("nfs", Type::Exports);
+    NFS3: Flag("nfs3", false) since NFS3_SINCE;
+    NFS_PATH: Key("nfs_path", Type::Paths) since NFS3_SINCE;
     NFS_SECURITY: Key("nfs_security", Type::Choice(&["sys", "krb5", "krb5i", "krb5p"])) since NFS_KERBEROS_SINCE;
     NFS_ROOT_SQUASH: Flag("nfs_root_squash", true);
     NFS_DELEGATIONS: Flag("nfs_delegations", true);

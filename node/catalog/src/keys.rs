@@ -71,6 +71,7 @@ pub enum Type {
     Patterns,
     Text,
     Path,
+    Paths,
     Time,
     /// The time between two snapshots or passwords.
     Interval,
@@ -107,7 +108,7 @@ pub enum Type {
 
 impl Type {
     pub fn is_list(self) -> bool {
-        matches!(self, Type::Names | Type::Networks | Type::Exports | Type::Hosts | Type::Choices(_) | Type::Patterns)
+        matches!(self, Type::Names | Type::Networks | Type::Exports | Type::Hosts | Type::Choices(_) | Type::Patterns | Type::Paths)
             || self.is_table()
     }
 

@@ -41,6 +41,7 @@ pub use computer::{account, account_in, account_record, staged_account};
 pub use difference::{ChangedValues, changed_values, differences};
 pub use domain::{keytab, password_every, sid_map};
 pub use draft::Draft;
+pub use exports::WORLD;
 pub use idmap::{HostIds, OWN_DOMAIN, id_map};
 pub use keys::{Kind, Type};
 pub use nesting::folder_of;

@@ -137,6 +137,7 @@ impl Draft {
                 "{one} and {other} both have the key homes, but a user's name can lead to only one share"
             )));
         }
+        check_nfs_paths(&all)?;
         let mut written: Vec<Record> = self.written(Kind::Share).cloned().collect();
         written.sort_by(|one, other| one.name.cmp(&other.name));
         for share in written {
@@ -170,7 +171,23 @@ pub fn needed_level(record: &Record) -> Option<(&'static str, u32)> {
     let has_options = record.list(key::NFS).iter().any(|item| exports::network_of(item) != item);
     let of_nfs = [("nfs beside allow, read or deny", has_lists), ("nfs with options", has_options)];
     let of_nfs = of_nfs.into_iter().filter_map(|(what, is_used)| is_used.then_some((what, lease::EXPORT_RULES_SINCE)));
-    of_keys.chain(of_nfs).max_by_key(|(_, level)| *level)
+    let has_port_rule =
+        record.list(key::NFS).iter().filter_map(|item| exports::parse(item)).any(|(_, options)| options.has_port_rule());
+    let of_ports = has_port_rule.then_some(("nfs with secure or insecure", lease::NFS3_SINCE));
+    of_keys.chain(of_nfs).chain(of_ports).max_by_key(|(_, level)| *level)
+}
+
+fn check_nfs_paths(shares: &[Record]) -> Result<(), Refusal> {
+    let mut by_path = BTreeMap::new();
+    for share in shares {
+        for path in share.list(key::NFS_PATH) {
+            if let Some(other) = by_path.insert(path, share) {
+                let path = quoted(path);
+                return Err(Refusal::Conflict(format!("{share} and {other} both have {path} in nfs_path: remove it from one")));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Refuses the key `nfs` beside one that NFS could not keep.
@@ -182,6 +199,11 @@ fn check_nfs(share: &Record) -> Result<(), Refusal> {
         return Err(Refusal::Invalid(format!("{share}: nfs has {twice} twice: write it once, as in {twice}(ro,no_root_squash)")));
     }
     let security = share.text(key::NFS_SECURITY).unwrap_or("sys");
+    if share.flag(key::NFS3) && security != "sys" {
+        return Err(Refusal::Invalid(format!(
+            "{share} has nfs3 beside nfs_security={security}, but NFS 3 has no Kerberos here: remove one of the two"
+        )));
+    }
     let why = match share.text(key::NFS) {
         Some(_) if share.flag(key::ENCRYPT) && security != "krb5p" => "encrypt, which needs nfs_security=krb5p",
         Some(_) if is_personal && security == "sys" => "a path with %U or %D, which needs nfs_security=krb5, krb5i or krb5p",
@@ -248,6 +270,9 @@ pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
     spec.nfs_root_squash = share.flag(key::NFS_ROOT_SQUASH);
     spec.nfs_delegations = share.flag(key::NFS_DELEGATIONS);
     spec.nfs_snapshots = share.flag(key::NFS_SNAPSHOTS);
+    spec.nfs3 = share.flag(key::NFS3);
+    spec.nfs_paths = share.list(key::NFS_PATH).to_vec();
+    spec.smb = share.flag(key::SMB);
     (spec.encrypt, spec.audit, spec.browseable) = (share.flag(key::ENCRYPT), share.flag(key::AUDIT), share.flag(key::BROWSEABLE));
     share.text(key::COMMENT).unwrap_or_default().clone_into(&mut spec.comment);
     let flags = [key::FORCE_LEVEL2_OPLOCK, key::RESTRICT_EXCLUSIVE_OPENS, key::FORCE_SHARED_DELETE, key::STAGES_SHARE_EPOCH];

@@ -10,7 +10,7 @@ pub fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Opt
 }
 
 /// Keys of the catalog, each with the names that other file servers have for the same thing.
-const OTHER_NAMES: [(&str, &[&str]); 24] = [
+const OTHER_NAMES: [(&str, &[&str]); 26] = [
     ("size", &["quota", "refquota", "limit", "capacity", "max_size", "max_bytes", "max_disk_size"]),
     ("read_only", &["ro", "rw", "writable", "writeable", "write_ok"]),
     ("allow", &["users", "groups", "valid_users"]),
@@ -26,6 +26,8 @@ const OTHER_NAMES: [(&str, &[&str]); 24] = [
     ("encrypt", &["encryption", "smb_encrypt"]),
     ("recycle", &["trash"]),
     ("nfs", &["export"]),
+    ("nfs3", &["vers", "nfsvers", "nfs_version"]),
+    ("nfs_path", &["pseudo", "export_path"]),
     ("nfs_security", &["sec"]),
     ("nfs_root_squash", &["no_root_squash"]),
     ("snapshot_every", &["schedule"]),

@@ -93,20 +93,19 @@ pub(super) fn read((key, of_type): (&str, Type), written: &[String]) -> Result<V
             _ => Err("takes one value, and no list".to_owned()),
         };
     }
-    // A name may have spaces.
-    let separates = |c: char| {
-        ",;\n".contains(c)
-            || if of_type == Type::Patterns { c == '/' } else { of_type != Type::Names && !of_type.is_table() && c.is_whitespace() }
-    };
+    let may_have_spaces = matches!(of_type, Type::Names | Type::Paths) || of_type.is_table();
+    let separates =
+        |c: char| ",;\n".contains(c) || if of_type == Type::Patterns { c == '/' } else { !may_have_spaces && c.is_whitespace() };
     let items = written
         .iter()
         .flat_map(|text| if of_type == Type::Exports { exports::split(text, separates) } else { text.split(separates).collect() })
         .map(|item| item.trim().trim_matches('"'))
-        .filter(|item| !item.is_empty());
+        .filter(|item| !item.is_empty())
+        .flat_map(|item| if of_type == Type::Exports { exports::with_world_spelled_out(item) } else { vec![item.to_owned()] });
     let (mut seen, mut values) = (BTreeSet::new(), Vec::new());
     for item in items {
-        let value = one(key, of_type, item)?;
-        if seen.insert(case::fold(&value)) {
+        let value = one(key, of_type, &item)?;
+        if seen.insert(if of_type == Type::Paths { value.clone() } else { case::fold(&value) }) {
             values.push(value);
         }
     }
@@ -146,7 +145,7 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
             .to_ascii_uppercase()
             .parse::<Sid>()
             .map_or_else(|_| text.trim_start_matches(['@', '+']).trim_matches('"').to_owned(), |sid| sid.to_string())),
-        Type::Path => {
+        Type::Path | Type::Paths => {
             let path = Path::new(text);
             let is_plain =
                 is_text(PATH_BYTES_MAX) && path.is_absolute() && path.components().all(|part| part != Component::ParentDir);
@@ -176,7 +175,7 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
         Type::Networks => network(text)
             .map(|network| network.to_string())
             .ok_or_else(|| wrong("addresses or networks, such as 10.0.0.0/24; host names do not work")),
-        Type::Exports => exports::spelled(text).map_err(wrong),
+        Type::Exports => exports::spelled(text).map_err(|fault| format!("cannot be {}: {fault}", quoted(text))),
         Type::Hosts => is_host_name(text).then(|| text.to_owned()).ok_or_else(|| wrong("DNS names, such as dc1.example.net")),
         Type::SidPairs | Type::Schemes | Type::Slots | Type::FixedIds => table_item(of_type, text).map_err(wrong),
         Type::Hash => {

@@ -24,6 +24,14 @@ pub enum Import {
         #[command(flatten)]
         how: Changing,
     },
+    /// Add a share for each export of Linux' NFS server, under its old path and with NFS 3
+    Exports {
+        /// The list of exports; FILE.d/*.exports is read too. Write - for the output of exportfs -v
+        #[arg(value_name = "FILE", default_value = "/etc/exports")]
+        file: PathBuf,
+        #[command(flatten)]
+        how: Changing,
+    },
 }
 
 /// `tenure import`.
@@ -31,5 +39,6 @@ pub(crate) async fn run(verb: &Import) -> Result<(), Failure> {
     match verb {
         Import::Files(how) => change_and_print(Change::ImportFiles(true), how, false).await,
         Import::Samba { file, mounts, how } => super::samba::import(file, mounts, how).await,
+        Import::Exports { file, how } => super::exports::import(file, how).await,
     }
 }

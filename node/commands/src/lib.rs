@@ -17,6 +17,7 @@ mod consent;
 mod doctor;
 mod domain;
 mod export;
+mod exports;
 mod fence;
 mod file;
 mod group;

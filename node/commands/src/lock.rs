@@ -1,7 +1,8 @@
 //! `tenure lock list`.
 
 use clap::{Args, Subcommand};
-use lease::{ClientGuid, OpenId, SessionId};
+use lease::nfs3::{LockId, Process, address_of};
+use lease::{ClientGuid, NfsClient, NfsOwner, NfsOwnerId, OpenId, SessionId};
 use rpc::proto::v1 as pb;
 use serde::Serialize;
 use tenure_common::exit::Failure;
@@ -69,6 +70,27 @@ pub(crate) struct LockReport {
     nfs_owner: Option<String>,
     /// The client of the open or of NFS, 32 hexadecimal digits.
     client: String,
+    /// Present if its owner is a process on a client of NFS 3.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    nfs3: Option<Nfs3Holder>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+struct Nfs3Holder {
+    /// The id with which `tenure file close` ends the process's locks on the file.
+    id: String,
+    address: String,
+    /// The client's number for the process.
+    svid: u32,
+}
+
+impl Nfs3Holder {
+    fn of(entry: &pb::LockEntry) -> Option<Nfs3Holder> {
+        let client = NfsClient::from_bytes(entry.client.as_slice().try_into().ok()?);
+        let owner = NfsOwnerId::from_bytes(entry.nfs_owner.as_slice().try_into().ok()?);
+        let id = LockId::of(&file_key(entry.file.as_ref()?), NfsOwner { client, owner })?;
+        Some(Nfs3Holder { id: id.to_string(), address: address_of(client)?, svid: Process::of(owner).0.svid })
+    }
 }
 
 /// See `tenure lock list`.
@@ -99,11 +121,15 @@ impl LockReport {
             session: of_smb.then(|| SessionId::new(entry.session).to_string()),
             nfs_owner: (!of_smb).then(|| id16(&entry.nfs_owner)),
             client: id16(&entry.client),
+            nfs3: Nfs3Holder::of(entry),
         }
     }
 
     /// The open, or the owner of NFS.
     fn owner_for_people(&self) -> String {
+        if let Some(Nfs3Holder { id, address, .. }) = &self.nfs3 {
+            return format!("{id} (NFS 3 at {address})");
+        }
         let nfs = self.nfs_owner.as_ref().map(|owner| format!("nfs {owner}"));
         self.open.clone().or(nfs).unwrap_or_default()
     }

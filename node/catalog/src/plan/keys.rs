@@ -20,7 +20,14 @@ struct Exposure {
     loss: Option<&'static str>,
 }
 
-const EXPOSURES: [Exposure; 8] = [
+const EXPOSURES: [Exposure; 10] = [
+    Exposure { flag: key::SMB, value: true, gain: "SMB clients can use it", loss: Some("SMB clients can no longer use it") },
+    Exposure {
+        flag: key::NFS3,
+        value: true,
+        gain: "its NFS clients can use NFS 3, for which the nodes answer on port 111 too",
+        loss: Some("mounts with NFS 3 no longer work"),
+    },
     Exposure { flag: key::INHERIT_PERMISSIONS, value: true, gain: "the masks no longer limit the modes of new files", loss: None },
     Exposure { flag: key::INHERIT_ACLS, value: true, gain: "the masks no longer limit a folder's default ACL", loss: None },
     Exposure { flag: key::AUDIT, value: false, gain: "the audit log no longer shows what clients do", loss: None },

@@ -173,6 +173,7 @@ impl CatalogNode {
         let asked =
             members.map(|member| others.close_own_open(&member.member.address, pb::CloseOwnOpenRequest { open: open.get() }));
         join_all(asked).await.into_iter().flatten().map(|answer| answer.file).find(|file| !file.is_empty()).ok_or_else(|| {
+            let open = lease::nfs3::LockId::name_of(open);
             Status::not_found(format!(
                 "no node that has answered has the open {open}: tenure file who shows the opens of a file. For one of another SMB server, use tenure client evict"
             ))

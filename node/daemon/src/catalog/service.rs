@@ -191,7 +191,7 @@ impl FileServerService for Service {
         let pb::CloseOpenRequest { open, reason } = request.into_inner();
         let open = OpenId::new(open);
         let close = move |node: Arc<CatalogNode>| async move { node.close(open).await.map(|file| pb::CloseOpenResponse { file }) };
-        self.0.audited((format!("close open {open}"), reason), close).await
+        self.0.audited((format!("close open {}", lease::nfs3::LockId::name_of(open)), reason), close).await
     }
 
     async fn take_snapshot(&self, request: Request<pb::TakeSnapshotRequest>) -> Answer<pb::TakeSnapshotResponse> {

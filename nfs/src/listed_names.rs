@@ -33,19 +33,19 @@ struct KeptWindow {
 
 /// Names in the order of their cookies.
 #[derive(Debug)]
-pub(super) struct Names {
-    pub(super) entries: Vec<(u64, Name)>,
+pub(crate) struct Names {
+    pub(crate) entries: Vec<(u64, Name)>,
     /// True if the folder has no name with a higher cookie.
-    pub(super) is_last: bool,
+    pub(crate) is_last: bool,
 }
 
 /// The part of a folder that one READDIR asks for.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Page {
-    pub(super) folder: FileHandle,
+pub(crate) struct Page {
+    pub(crate) folder: FileHandle,
     /// The page begins behind this cookie.
-    pub(super) after: u64,
-    pub(super) bytes_max: usize,
+    pub(crate) after: u64,
+    pub(crate) bytes_max: usize,
 }
 
 impl Names {
@@ -65,7 +65,7 @@ impl Names {
 impl Listings {
     /// Uses only windows that the node has read since `client_came`. Older ones may lack files that
     /// were there when the client began its listing at another node.
-    pub(super) fn get(&self, page: Page, client_came: Instant) -> Option<Names> {
+    pub(crate) fn get(&self, page: Page, client_came: Instant) -> Option<Names> {
         let kept = self.0.lock();
         let is_fresh = |window: &&KeptWindow| window.read_at > client_came && window.read_at.elapsed() < KEPT_FOR;
         let windows = kept.iter().filter(|window| window.folder == page.folder && window.after <= page.after).filter(is_fresh);
@@ -73,7 +73,7 @@ impl Listings {
     }
 
     /// Keeps the window that the node began to read at `read_at`, and returns the page's names.
-    pub(super) fn put(&self, page: Page, window: Window<(u64, Name)>, read_at: Instant) -> Names {
+    pub(crate) fn put(&self, page: Page, window: Window<(u64, Name)>, read_at: Instant) -> Names {
         let (names, bytes) = (Names { entries: window.entries, is_last: window.is_last }, window.bytes as u64);
         let (of_page, mut kept) = (names.of_page(page), self.0.lock());
         // A window that is older than the folder's newest listing may lack new files, so it goes.

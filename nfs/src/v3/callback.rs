@@ -1,0 +1,101 @@
+//! The node's own calls: to a client's lock manager, and to a port mapper.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpSocket;
+use tokio::time::timeout;
+
+use super::portmap::{self, Binding, PORTMAP_PORT, Transport};
+use super::{Procedure, Program};
+use crate::connection::LAST_FRAGMENT;
+use crate::onc::{AUTH_BYTES_MAX, AUTH_NONE};
+use crate::status::Status;
+use crate::xdr::{Reader, Writer, word};
+
+/// The further lock requests of a process wait for a call to it, so a firewall must not hold it long.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(3);
+/// A list of a host's programs is the longest reply.
+const REPLY_BYTES_MAX: usize = 256 << 10;
+
+impl From<Status> for io::Error {
+    fn from(_: Status) -> io::Error {
+        io::ErrorKind::InvalidData.into()
+    }
+}
+
+/// A call with its record mark.
+pub(super) fn record_of(procedure: Procedure, arguments: &[u8]) -> Vec<u8> {
+    let mut out = Vec::new();
+    out.u32(0).u32(rand::random()).u32(0).u32(2).u32(procedure.program.number()).u32(procedure.version).u32(procedure.number);
+    out.u32(AUTH_NONE).u32(0).u32(AUTH_NONE).u32(0).fixed(arguments);
+    out.patch(0, LAST_FRAGMENT | word(out.len() - 4));
+    out
+}
+
+/// Makes room in a reply for the fragment with this mark, and returns that room.
+pub(super) fn room_for(reply: &mut Vec<u8>, mark: u32) -> io::Result<&mut [u8]> {
+    let start = reply.len();
+    let end = start + (mark & !LAST_FRAGMENT) as usize;
+    if end > REPLY_BYTES_MAX {
+        return Err(io::ErrorKind::InvalidData.into());
+    }
+    reply.resize(end, 0);
+    Ok(&mut reply[start..])
+}
+
+/// The results in a reply. It fails if the call was refused.
+pub(super) fn results_of(reply: Vec<u8>) -> io::Result<Reader> {
+    let mut from = Reader::new(reply.into());
+    let _xid = from.u32()?;
+    let is_accepted = [from.u32()?, from.u32()?] == [1, 0];
+    if is_accepted {
+        let _flavor = from.u32()?;
+        from.bytes(AUTH_BYTES_MAX)?;
+    }
+    if is_accepted && from.u32()? == 0 { Ok(from) } else { Err(io::Error::other("the call was refused")) }
+}
+
+async fn call(source: IpAddr, target: SocketAddr, procedure: Procedure, arguments: &[u8]) -> io::Result<Reader> {
+    let socket = if source.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.bind(SocketAddr::new(source, 0))?;
+    let mut stream = socket.connect(target).await?;
+    stream.write_all(&record_of(procedure, arguments)).await?;
+    let mut reply = Vec::new();
+    loop {
+        let mark = stream.read_u32().await?;
+        stream.read_exact(room_for(&mut reply, mark)?).await?;
+        if mark & LAST_FRAGMENT != 0 {
+            return results_of(reply);
+        }
+    }
+}
+
+/// The port of a client's lock manager. It changes whenever the client has unmounted all shares.
+async fn lock_manager_port(source: IpAddr, client: IpAddr) -> io::Result<u16> {
+    let mapper = SocketAddr::new(client, PORTMAP_PORT);
+    let query = |version| Procedure { program: Program::Portmap, version, number: portmap::GET };
+    let mut arguments = Vec::new();
+    let port = if client.is_ipv4() {
+        arguments.u32(Program::Nlm.number()).u32(4).u32(Transport::Tcp as u32).u32(0);
+        u16::try_from(call(source, mapper, query(2), &arguments).await?.u32()?).ok()
+    } else {
+        let netid = Transport::Tcp.netid(true).into();
+        Binding { program: Program::Nlm.number(), version: 4, netid, address: "".into() }.encode(&mut arguments);
+        let address = call(source, mapper, query(3), &arguments).await?.bytes(REPLY_BYTES_MAX)?;
+        portmap::parse_universal_address(&address).map(|address| address.port())
+    };
+    port.filter(|port| *port != 0).ok_or_else(|| io::Error::other("the client's port mapper knows no lock manager"))
+}
+
+/// Calls a procedure of a client's lock manager. A client accepts that only from the address that
+/// it has mounted, so `source` has to be that one.
+pub(super) async fn call_lock_manager(source: IpAddr, client: IpAddr, number: u32, arguments: &[u8]) -> io::Result<Reader> {
+    let steps = async {
+        let manager = SocketAddr::new(client, lock_manager_port(source, client).await?);
+        call(source, manager, Procedure { program: Program::Nlm, version: 4, number }, arguments).await
+    };
+    timeout(ANSWERED_WITHIN, steps).await?
+}

@@ -1,0 +1,190 @@
+//! The further ports of NFS 3: port 111, by which clients find the server, and the UDP port on which
+//! they report a reboot.
+//!
+//! Anybody can forge the sender of a datagram. So the node answers none with more bytes than it has got.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use pool::datagrams::Datagrams;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::portmap::PORTMAP_PORT;
+use super::{Operation, Program, rpcbind};
+use crate::life::Life;
+use crate::onc::{self, Call};
+use crate::xdr::Reader;
+
+/// How often the node tries a port that is taken, and checks its registrations. A restart of
+/// rpcbind can lose them.
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+const DATAGRAM_BYTES_MAX: usize = 2048;
+/// The pause after the host has failed to hand over a datagram.
+const RETRY: Duration = Duration::from_millis(100);
+
+type Lives = watch::Receiver<Option<Arc<Life>>>;
+
+/// The ports stay open until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Discovery(Arc<Ports>);
+
+#[derive(Debug)]
+struct Ports {
+    /// The address of the NFS server.
+    listen: SocketAddr,
+    lives: Lives,
+    stop: CancellationToken,
+    /// True while rpcbind may name the node. The lock is held during each call of rpcbind.
+    is_registered: Mutex<bool>,
+    problem: Mutex<Option<String>>,
+}
+
+impl Discovery {
+    /// `accept` serves the connections of a listener.
+    pub(crate) fn start<F: Future<Output = ()> + Send + 'static>(
+        listen: SocketAddr,
+        lives: Lives,
+        server_stop: &CancellationToken,
+        accept: impl Fn(TcpListener) -> F + Send + Sync + 'static,
+    ) -> Discovery {
+        let stop = server_stop.child_token();
+        let ports = Arc::new(Ports { listen, lives, stop, is_registered: false.into(), problem: None.into() });
+        let own = Arc::clone(&ports);
+        ports.spawn(async move { own.keep_open(accept).await });
+        Discovery(ports)
+    }
+
+    /// The reason for which clients cannot find or notify the server.
+    pub(crate) fn problem(&self) -> Option<String> {
+        self.0.problem.lock().clone()
+    }
+}
+
+impl Drop for Discovery {
+    fn drop(&mut self) {
+        self.0.stop.cancel();
+        if std::mem::take(&mut *self.0.is_registered.lock())
+            && let Err(error) = rpcbind::unregister(self.0.listen)
+        {
+            tracing::warn!(%error, "cannot remove the programs of NFS 3 from rpcbind");
+        }
+    }
+}
+
+impl Ports {
+    fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+        tokio::spawn(self.stop.clone().run_until_cancelled_owned(work));
+    }
+
+    async fn keep_open<F: Future<Output = ()> + Send + 'static>(self: &Arc<Self>, accept: impl Fn(TcpListener) -> F) {
+        let mut has_monitor = false;
+        let mut has_mapper = false;
+        while !(has_monitor && has_mapper) {
+            let mut problem = None;
+            if !has_monitor {
+                let opened = Datagrams::bind(self.listen).map(|socket| self.serve(socket, Program::Nsm));
+                has_monitor = opened.is_ok();
+                problem =
+                    opened.err().map(|error| format!("the node cannot open UDP port {} for NFS 3: {error}", self.listen.port()));
+            }
+            if !has_mapper {
+                match self.open_mapper(&accept) {
+                    Ok(()) => has_mapper = true,
+                    Err(error) => problem = self.register(&error).await.or(problem),
+                }
+            }
+            *self.problem.lock() = problem;
+            tokio::time::sleep(CHECK_EVERY).await;
+        }
+    }
+
+    fn open_mapper<F: Future<Output = ()> + Send + 'static>(self: &Arc<Self>, accept: impl Fn(TcpListener) -> F) -> io::Result<()> {
+        // The node must not take the port while the host's rpcbind restarts.
+        if self.is_registered.try_lock().is_none_or(|is_registered| *is_registered) {
+            return Err(io::ErrorKind::AddrInUse.into());
+        }
+        let address = SocketAddr::new(self.listen.ip(), PORTMAP_PORT);
+        let listener = pool::listen(address)?;
+        self.serve(Datagrams::bind(address)?, Program::Portmap);
+        self.spawn(accept(listener));
+        tracing::info!(%address, "serving the port mapper for NFS 3");
+        Ok(())
+    }
+
+    /// Registers with rpcbind, because the node cannot have port 111. Returns a warning.
+    async fn register(self: &Arc<Self>, of_port: &io::Error) -> Option<String> {
+        let ports = Arc::clone(self);
+        let register = move || {
+            let mut is_registered = ports.is_registered.lock();
+            if ports.stop.is_cancelled() {
+                return Ok(Vec::new());
+            }
+            rpcbind::register(ports.listen).inspect(|_| *is_registered = true)
+        };
+        let taken = match tokio::task::spawn_blocking(register).await.map_err(io::Error::other).and_then(|taken| taken) {
+            Ok(taken) => taken,
+            Err(error) => {
+                return Some(format!(
+                    "NFS 3 clients cannot find the node: it can neither open port {PORTMAP_PORT} ({of_port}) nor reach rpcbind at {} ({error})",
+                    rpcbind::SOCKET
+                ));
+            }
+        };
+        let consequence = |program: &Program| match program {
+            Program::Nlm => "its lock manager gets the clients' locks: mount shares on this host only with NFS 4",
+            Program::Nsm => "its rpc.statd gets the clients' reports of a reboot: stop rpc-statd.service",
+            Program::Portmap | Program::Nfs | Program::Mount => {
+                "its own NFS server gets the clients' mounts: stop nfs-server.service"
+            }
+        };
+        taken.first().map(|program| format!("the host's rpcbind names another server for NFS 3, so {}", consequence(program)))
+    }
+
+    /// Answers the calls of one program.
+    fn serve(self: &Arc<Self>, socket: Datagrams, program: Program) {
+        let ports = Arc::clone(self);
+        self.spawn(async move {
+            let mut buffer = [0; DATAGRAM_BYTES_MAX];
+            loop {
+                let (length, sender) = match socket.receive(&mut buffer).await {
+                    Ok(received) => received,
+                    Err(error) => {
+                        tracing::debug!(%error, "cannot receive a datagram for NFS 3");
+                        tokio::time::sleep(RETRY).await;
+                        continue;
+                    }
+                };
+                let Some(life) = ports.lives.borrow().clone() else { continue };
+                if let Some(reply) = answer(&life, program, sender.address, &buffer[..length]).await
+                    && let Err(error) = socket.answer(sender, &reply).await
+                {
+                    tracing::debug!(client = %sender.address, %error, "cannot answer a datagram for NFS 3");
+                }
+            }
+        });
+    }
+}
+
+/// The reply to a datagram, if it gets one.
+async fn answer(life: &Life, program: Program, sender: SocketAddr, datagram: &[u8]) -> Option<Vec<u8>> {
+    let mut from = Reader::new(Bytes::copy_from_slice(datagram));
+    let Call { xid, of_v3, .. } = Call::decode(&mut from)?.ok()?;
+    let procedure = of_v3.filter(|procedure| procedure.program == program)?;
+    let mut reply = onc::success(xid);
+    match Operation::decode(procedure, &mut from) {
+        Ok(Operation::Null) => {}
+        Ok(Operation::Portmap(query)) => reply.extend(query.answer(life.config.listen, None)),
+        Ok(Operation::Reboot(reboot)) => life.note_reboot(sender.ip().to_canonical(), &reboot).await.ok()?,
+        Ok(Operation::Mount(_) | Operation::File(_) | Operation::Lock(_)) => return None,
+        Err(fault) => reply = fault.reply(xid, program),
+    }
+    // A datagram has no record mark.
+    let reply = reply.split_off(4);
+    (reply.len() <= datagram.len()).then_some(reply)
+}

@@ -1,0 +1,208 @@
+//! Carries out a procedure of NFS 3 (RFC 1813, 3.3). Each module below has one kind of them.
+
+mod data;
+mod decode;
+mod listing;
+mod names;
+mod queries;
+
+use std::time::SystemTime;
+
+use files::budget::Memory;
+use files::posix::{FileType, Inode, InodeAttributes};
+use files::{Audited, Caller};
+use lease::NfsRequest;
+
+pub(crate) use self::decode::Request;
+use self::decode::{Action, Creation};
+use super::attributes;
+use super::serving::{Incoming, Record, Task, Visit};
+use crate::entries::stale;
+use crate::onc;
+use crate::session::DATA_BYTES_MAX;
+use crate::status::{Result, Status};
+use crate::xdr::Writer;
+
+/// The nfsstat3 for a status. Most have the same number in both versions, and DELAY is JUKEBOX.
+pub(super) fn code_of(status: Status) -> u32 {
+    match status {
+        Status::SYMLINK | Status::WRONG_TYPE | Status::BADNAME => Status::INVAL.0,
+        status if status.0 <= Status::DELAY.0 => status.0,
+        _ => Status::SERVERFAULT.0,
+    }
+}
+
+impl Request {
+    /// Returns the reply, and the memory that counts until it is sent. None if the client has to
+    /// send the same request again.
+    pub(super) async fn answer(&self, call: &Incoming) -> Option<(Vec<u8>, Option<Memory>)> {
+        let mut memory = None;
+        if let Action::Read { count: bytes, .. } | Action::List { bytes_max: bytes, .. } = self.action {
+            let room = call.peer.memory.for_response(bytes.min(DATA_BYTES_MAX) as usize);
+            memory = Some(call.peer.hurry.run_until_cancelled(room).await?);
+        }
+        let done = if self.action.changes() { self.serve_once(call).await } else { call.serve(self).await };
+        let reply = match done {
+            Ok(reply) => reply,
+            Err(Status::DELAY) if self.needs_same_xid(call).await => return None,
+            Err(status) => self.failure(call, status),
+        };
+        Some((reply, memory))
+    }
+
+    /// Carries a change out, or waits for its first try at this node and takes that reply.
+    async fn serve_once(&self, call: &Incoming) -> Result<Vec<u8>> {
+        let machine = call.machine_for(self.share()?)?;
+        let shared = machine.replies.begin(call.hash);
+        let mut is_first = false;
+        let serve = async || {
+            let reply = match call.serve(self).await {
+                Err(Status::DELAY) => return Err(Status::DELAY),
+                Err(status) => self.failure(call, status),
+                Ok(reply) => reply,
+            };
+            is_first = true;
+            Ok(reply)
+        };
+        let reply = shared.get_or_try_init(serve).await.cloned();
+        // A second WRITE writes the same bytes, and its client has sent no other for them since.
+        if !is_first || matches!(self.action, Action::Write { .. }) {
+            machine.replies.end(call.hash, shared);
+        } else if let Some(hash) = machine.replies.keep(call.hash, shared, &machine.budget, self.record() != Record::None) {
+            call.life.service.forget_change(NfsRequest::new(call.request().client, hash));
+        }
+        reply
+    }
+
+    /// True if the client must not get JUKEBOX. It would try again with a new XID, and only the old
+    /// one finds the change that this try may have made. During a drain it would also pause for nothing.
+    async fn needs_same_xid(&self, call: &Incoming) -> bool {
+        if call.peer.hurry.is_cancelled() {
+            return true;
+        }
+        match self.record() {
+            // The verifier of a guarded creation comes from the XID.
+            Record::None => matches!(self.action, Action::Create { how: Creation::Guarded(_), .. }),
+            Record::Creation | Record::Outcome => !matches!(call.life.service.change_for(call.request()).await, Ok(None)),
+        }
+    }
+
+    fn failure(&self, call: &Incoming, status: Status) -> Vec<u8> {
+        tracing::debug!(client = %call.peer.client, request = self.action.name(), status = status.name(), "an NFS 3 request has failed");
+        let mut out = onc::success(call.xid);
+        out.u32(code_of(status));
+        out.resize(out.len() + 4 * self.action.absent_attributes(), 0);
+        out
+    }
+}
+
+impl Task for Request {
+    type Output = Vec<u8>;
+
+    fn share(&self) -> Result<u64> {
+        self.file.share().ok_or(Status::BADHANDLE)
+    }
+
+    fn record(&self) -> Record {
+        if matches!(self.action, Action::Remove { .. } | Action::Rename { .. } | Action::Link { .. }) {
+            return Record::Outcome;
+        }
+        // A new regular file needs no record: it has the request's verifier, by which a repeat knows it.
+        if matches!(self.action, Action::Make { .. }) { Record::Creation } else { Record::None }
+    }
+
+    fn is_for_any_user(&self) -> bool {
+        matches!(self.action, Action::GetAttributes | Action::Access(_) | Action::Space | Action::Limits | Action::PathLimits)
+    }
+
+    fn audited(&self, visit: &Visit<'_>) -> Audited {
+        let mut audited = Audited { action: self.action.name(), path: visit.path_of(self.file, self.action.entry()), to: None };
+        if let Action::Rename { to, new, .. } | Action::Link { to, new } = &self.action {
+            audited.to = Some(visit.path_of(*to, Some(new)));
+        }
+        audited
+    }
+
+    async fn run(&self, visit: &mut Visit<'_>, caller: &mut Caller<'_>) -> Result<Vec<u8>> {
+        let mut out = onc::success(visit.call.xid);
+        out.u32(Status::OK.0);
+        let file = self.file;
+        let mut reply = Reply { visit, caller, out };
+        match &self.action {
+            Action::GetAttributes => Box::pin(reply.get_attributes(file)).await,
+            Action::SetAttributes { settings, guard } => Box::pin(reply.set_attributes(file, *settings, *guard)).await,
+            Action::Lookup(name) => Box::pin(reply.look_up(file, name)).await,
+            Action::Access(asked) => Box::pin(reply.access(file, *asked)).await,
+            Action::ReadLink => Box::pin(reply.read_link(file)).await,
+            Action::Read { offset, count } => Box::pin(reply.read(file, *offset, *count)).await,
+            Action::Write { offset, is_stable, data } => Box::pin(reply.write(file, *offset, data.clone(), *is_stable)).await,
+            Action::Commit => Box::pin(reply.commit(file)).await,
+            Action::Create { name, how } => Box::pin(reply.create(file, name, *how)).await,
+            Action::Make { name, kind, target, settings } => Box::pin(reply.make(file, name, *kind, target, *settings)).await,
+            Action::MakeBadType => Err(Status::BADTYPE),
+            Action::Remove { name, kind } => Box::pin(reply.remove(file, name, *kind)).await,
+            Action::Rename { old, to, new } => Box::pin(reply.rename(file, old, *to, new)).await,
+            Action::Link { to, new } => Box::pin(reply.link(file, *to, new)).await,
+            Action::List { cookie, bytes_max, is_plus } => Box::pin(reply.list(file, *cookie, *bytes_max, *is_plus)).await,
+            Action::Space => Box::pin(reply.space(file)).await,
+            Action::Limits => Box::pin(reply.limits(file)).await,
+            Action::PathLimits => Box::pin(reply.path_limits(file)).await,
+        }?;
+        Ok(reply.out)
+    }
+}
+
+/// One try of a request, with its reply so far.
+struct Reply<'a, 'v, 'c> {
+    visit: &'a mut Visit<'v>,
+    caller: &'a mut Caller<'c>,
+    out: Vec<u8>,
+}
+
+impl Reply<'_, '_, '_> {
+    fn share(&self) -> u64 {
+        self.visit.share.config().share.get()
+    }
+
+    async fn attributes(&mut self, inode: &Inode) -> Result<InodeAttributes> {
+        let mut file = inode.attributes(self.caller).await.map_err(stale)?;
+        // A client has one cache of a folder for all its users. A new ctime makes it drop that.
+        if file.file_type == FileType::Folder
+            && (inode.is_listed_per_user() || inode.has_lacked_snapshot_list(&self.caller.service))
+        {
+            file.stat.changed = SystemTime::now();
+        }
+        Ok(file)
+    }
+
+    /// The attributes with all that other clients have written, on which a client bases an open.
+    async fn newest_attributes(&mut self, inode: &mut Inode) -> Result<InodeAttributes> {
+        if inode.recall_cached_writes(self.caller).await? {
+            inode.forget_lookup();
+        }
+        self.attributes(inode).await
+    }
+
+    fn tell(&mut self, file: Option<&InodeAttributes>) {
+        let share = self.share();
+        attributes::encode_optional(&mut self.out, share, file);
+    }
+
+    /// Appends a post_op_attr after a change. The change stands even if the attributes cannot be
+    /// read, and the client's next GETATTR gets that error.
+    async fn tell_changed(&mut self, inode: &Inode) {
+        let mut inode = inode.clone();
+        inode.forget_lookup();
+        // The inode of a special file keeps the attributes from before the change.
+        let is_special = matches!(inode.file_type(), FileType::Special(_));
+        let file = if is_special { None } else { self.attributes(&inode).await.ok() };
+        self.tell(file.as_ref());
+    }
+
+    /// Appends a wcc_data. It has no attributes from before the change, because the client would
+    /// conclude that no other node has changed the file meanwhile.
+    async fn tell_change(&mut self, inode: &Inode) {
+        self.out.flag(false);
+        self.tell_changed(inode).await;
+    }
+}

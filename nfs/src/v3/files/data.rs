@@ -1,0 +1,119 @@
+//! READ, WRITE, COMMIT and SETATTR.
+
+use bytes::Bytes;
+use files::posix::{Inode, NewTime};
+use files::{AccessMask, FILE_BYTES_MAX, WriteAt};
+
+use super::Reply;
+use crate::compound::FILE_SYNC;
+use crate::entries::{regular, stale};
+use crate::handle::FileHandle;
+use crate::session::DATA_BYTES_MAX;
+use crate::status::{Result, Status};
+use crate::v3::attributes::{self, ATTRIBUTE_BYTES, Settings, time_of};
+use crate::v3::opens::Use;
+use crate::xdr::{Writer, word};
+
+const UNSTABLE: u32 = 0;
+
+impl Reply<'_, '_, '_> {
+    async fn regular(&mut self, file: FileHandle) -> Result<Inode> {
+        regular(self.visit.inode(self.caller, file).await?)
+    }
+
+    pub(super) async fn read(&mut self, file: FileHandle, offset: u64, count: u32) -> Result<()> {
+        let mut inode = self.regular(file).await?;
+        let offset = offset.min(FILE_BYTES_MAX);
+        let count = count.min(DATA_BYTES_MAX) as usize;
+        // The data goes straight into the reply, behind room for the attributes and three words.
+        let head_at = self.out.len();
+        let data_at = head_at + 4 + ATTRIBUTE_BYTES + 12;
+        let start = std::mem::take(&mut self.out);
+        let buffer = || {
+            let mut reply = Vec::with_capacity(data_at + count + 4);
+            reply.extend(start);
+            reply.resize(data_at, 0);
+            reply
+        };
+        let (reply, read) = if inode.version_id().is_some() {
+            // The table never hears of previous versions.
+            let open = inode.without_open(self.caller, AccessMask::READ_DATA | AccessMask::EXECUTE).await.map_err(stale)?;
+            open.read(self.caller, offset, count, buffer).await.map_err(stale)?
+        } else {
+            let open = self.visit.open_for(self.caller, &inode, Use::Reading).await?;
+            open.checked(open.read(self.caller, offset, count, buffer).await)?
+        };
+        inode.forget_lookup();
+        let file = self.attributes(&inode).await?;
+        let mut head = Vec::new();
+        attributes::encode_optional(&mut head, self.share(), Some(&file));
+        head.count(read).flag(offset + read as u64 >= file.stat.size).count(read);
+        self.out = reply;
+        self.out[head_at..data_at].copy_from_slice(&head);
+        self.out.fixed(&[]);
+        Ok(())
+    }
+
+    pub(super) async fn write(&mut self, file: FileHandle, offset: u64, data: Bytes, is_stable: bool) -> Result<()> {
+        let inode = self.regular(file).await?;
+        let count = data.len();
+        Status::FBIG.when(offset.saturating_add(count as u64) > FILE_BYTES_MAX)?;
+        let open = self.visit.open_for(self.caller, &inode, Use::Writing).await?;
+        let life = &self.visit.call.life;
+        let is_synced = is_stable || open.share.config().continuously_available;
+        let verifier = life.verifier(&open.share);
+        let written = open.write(self.caller, WriteAt::Offset(offset), data, is_synced).await;
+        if !is_synced {
+            open.note_unsynced_write();
+        }
+        open.checked(life.note_sync(&open.share, written))?;
+        self.tell_change(&open.inode_in(&self.visit.share).unwrap_or(inode)).await;
+        self.out.u32(word(count)).u32(if is_synced { FILE_SYNC } else { UNSTABLE }).u64(verifier);
+        Ok(())
+    }
+
+    pub(super) async fn commit(&mut self, file: FileHandle) -> Result<()> {
+        let inode = self.regular(file).await?;
+        let life = &self.visit.call.life;
+        // Only the descriptor of a write may know that the write has failed.
+        let writers = self.visit.machine.opens.writers_of(&inode.key());
+        let mut synced = Ok(());
+        for open in &writers {
+            synced = synced.and(open.commit(life, self.caller).await);
+        }
+        if writers.is_empty() {
+            let open = inode.without_open(self.caller, AccessMask::FILE_ALL).await.map_err(stale)?;
+            synced = life.note_sync(&inode.share, open.sync(self.caller).await).map_err(stale);
+        }
+        synced?;
+        let verifier = life.verifier(&inode.share);
+        self.tell_change(&inode).await;
+        self.out.u64(verifier);
+        Ok(())
+    }
+
+    pub(super) async fn set_attributes(&mut self, file: FileHandle, settings: Settings, guard: Option<[u32; 2]>) -> Result<()> {
+        let mut inode = self.visit.inode(self.caller, file).await?;
+        if let Some(changed) = guard {
+            Status::NOT_SYNC.when(time_of(self.newest_attributes(&mut inode).await?.stat.changed) != changed)?;
+        }
+        self.apply(&mut inode, settings).await?;
+        self.tell_change(&inode).await;
+        Ok(())
+    }
+
+    pub(super) async fn apply(&mut self, inode: &mut Inode, settings: Settings) -> Result<()> {
+        let Settings { size, mut others } = settings;
+        if let Some(size) = size {
+            Status::FBIG.when(size > FILE_BYTES_MAX)?;
+            let open = self.visit.open_for(self.caller, &regular(inode.clone())?, Use::Writing).await?;
+            // The node syncs a new size, and that sync can meet the error of an earlier write.
+            let resized = self.visit.call.life.note_sync(&open.share, open.set_end(self.caller, size).await);
+            open.checked(resized)?;
+            inode.forget_lookup();
+            // The host has set that time, and the right to write is enough for it.
+            others.written.take_if(|time| *time == NewTime::Now);
+        }
+        inode.set(self.caller, others).await.map_err(stale)
+    }
+}

@@ -1,0 +1,158 @@
+//! The procedures that change a folder: CREATE, MKDIR, SYMLINK, MKNOD, REMOVE, RMDIR, RENAME and LINK.
+
+use files::posix::{FileType, Inode, NewAttributes, SpecialKind};
+use files::{Error, FileError, Kind, Name, Permissions};
+use lease::Rejection;
+use xxhash_rust::xxh3::xxh3_128_with_seed;
+
+use super::Reply;
+use super::decode::Creation;
+use crate::entries::{Change, NewEntry, name_of};
+use crate::handle::FileHandle;
+use crate::status::{Result, Status};
+use crate::v3::attributes::{Settings, encoded_handle};
+use crate::v3::opens::Use;
+use crate::xdr::Writer;
+
+/// The mode of an exclusively created file, until its client sets the real one.
+const PRIVATE_MODE: u32 = 0o600;
+
+/// The name of a new entry. Each folder has `.` and `..` already.
+fn new_name(name: &[u8]) -> Result<Name> {
+    Status::EXIST.when(name == b"." || name == b"..")?;
+    name_of(name)
+}
+
+impl Reply<'_, '_, '_> {
+    /// A folder in which the request changes a name.
+    async fn changed_folder(&mut self, folder: FileHandle) -> Result<Inode> {
+        let folder = self.visit.folder(self.caller, folder).await?;
+        Status::ROFS.when(folder.version_id().is_some())?;
+        Ok(folder)
+    }
+
+    /// Appends the results of all procedures that make an entry.
+    async fn tell_made(&mut self, made: &Inode, folder: &Inode) -> Result<()> {
+        self.out.flag(true).bytes(&encoded_handle(FileHandle::of(made))?);
+        self.tell_changed(made).await;
+        self.tell_change(folder).await;
+        Ok(())
+    }
+
+    /// The mark by which a repeat knows the file of its first try. Another client or user may choose
+    /// the same verifier, so the mark depends on both.
+    fn mark_for(&self, how: Creation) -> [u8; 16] {
+        let call = self.visit.call;
+        let verifier = if let Creation::Exclusive(verifier) = how { verifier } else { call.hash };
+        let sender = [&call.request().client.to_bytes()[..], &call.credential.claimed_uid().to_be_bytes()].concat();
+        xxh3_128_with_seed(&sender, verifier).to_be_bytes()
+    }
+
+    pub(super) async fn create(&mut self, folder: FileHandle, name: &[u8], how: Creation) -> Result<()> {
+        let folder = self.changed_folder(folder).await?;
+        let name = new_name(name)?;
+        let mark = self.mark_for(how);
+        let settings = match how {
+            Creation::Unchecked(settings) | Creation::Guarded(settings) => settings,
+            Creation::Exclusive(_) => {
+                // With Windows permissions, a mode would replace the inherited ACL for good.
+                let mode = (self.visit.share.config().permissions == Some(Permissions::Unix)).then_some(PRIVATE_MODE);
+                Settings { size: None, others: NewAttributes { mode, ..NewAttributes::default() } }
+            }
+        };
+        let takes_existing = matches!(how, Creation::Unchecked(_));
+        if let Some(found) = folder.look_for(self.caller, &name).await?
+            && found.verifier(self.caller).await? != Some(mark)
+        {
+            Status::EXIST.when(!takes_existing || found.file_type() != FileType::File)?;
+            return self.take_existing(found, &folder, settings.size).await;
+        }
+        let mut request = Use::Writing.request();
+        request.posix.mode = settings.others.mode;
+        request.posix.verifier = Some(mark);
+        let open = match folder.create(self.caller, &name, true, request).await {
+            // Another client has made the file since the lookup, and the next try takes it.
+            Err(Error::File(FileError::Exists)) if takes_existing => return Err(Status::DELAY),
+            // The node of the first try is removing the file that it has made.
+            Err(Error::Rejected(Rejection::DeletePending)) if folder.look_for(self.caller, &name).await?.is_some() => {
+                return Err(Status::DELAY);
+            }
+            created => created?.open,
+        };
+        let open = self.visit.keep_open(&open.key.clone(), open);
+        let mut made = open.inode_in(&self.visit.share).ok_or(Status::DELAY)?;
+        let size = settings.size.filter(|size| *size > 0);
+        self.apply(&mut made, Settings { size, others: NewAttributes { mode: None, ..settings.others } }).await?;
+        self.tell_made(&made, &folder).await
+    }
+
+    /// An unchecked creation changes only the size of a file that was there, as open(2) does.
+    async fn take_existing(&mut self, found: Inode, folder: &Inode, size: Option<u64>) -> Result<()> {
+        let taken = async {
+            let mut found = found.record(self.caller).await?;
+            self.apply(&mut found, Settings { size, ..Settings::default() }).await?;
+            found.recall_cached_writes(self.caller).await?;
+            self.tell_made(&found, folder).await
+        };
+        // The file may have lost its name meanwhile, and the next try makes a new one.
+        taken.await.map_err(|status| if matches!(status, Status::NOENT | Status::STALE) { Status::DELAY } else { status })
+    }
+
+    pub(super) async fn make(
+        &mut self,
+        folder: FileHandle,
+        name: &[u8],
+        kind: Option<SpecialKind>,
+        target: &[u8],
+        settings: Settings,
+    ) -> Result<()> {
+        let folder = self.changed_folder(folder).await?;
+        let name = new_name(name)?;
+        let entry = NewEntry { kind, target };
+        entry.check()?;
+        let request = self.visit.call.request();
+        let change = Change { repeated: self.caller.service.change_for(request).await?.map(|_| request) };
+        // The client has applied its umask already.
+        let initial_mode = folder.mode_for_new(self.caller, entry.file_type(), settings.others.mode, 0).await?;
+        let made = change.make(self.caller, &folder, name, entry, initial_mode).await?;
+        made.set(self.caller, NewAttributes { mode: entry.later_mode(initial_mode), ..settings.others }).await?;
+        self.tell_made(&made, &folder).await
+    }
+
+    /// Lets the request take the outcome of a first try. Its hash covers the XID, so an equal
+    /// request in the table can only be that.
+    async fn claim_outcome(&mut self) -> Result<Change> {
+        self.caller.service.claim_request(self.visit.call.hash).await?;
+        Ok(Change::default())
+    }
+
+    pub(super) async fn remove(&mut self, folder: FileHandle, name: &[u8], kind: Kind) -> Result<()> {
+        let folder = self.changed_folder(folder).await?;
+        self.claim_outcome().await?.remove(self.caller, &folder, &name_of(name)?, Some(kind)).await?;
+        self.tell_change(&folder).await;
+        Ok(())
+    }
+
+    pub(super) async fn rename(&mut self, from: FileHandle, old: &[u8], to: FileHandle, new: &[u8]) -> Result<()> {
+        let source = self.changed_folder(from).await?;
+        let target = if to == from { source.clone() } else { self.changed_folder(to).await? };
+        self.claim_outcome().await?.rename(self.caller, &source, &name_of(old)?, &target, &name_of(new)?).await?;
+        let first = self.out.len();
+        self.tell_change(&source).await;
+        if to == from {
+            self.out.extend_from_within(first..);
+        } else {
+            self.tell_change(&target).await;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn link(&mut self, file: FileHandle, folder: FileHandle, name: &[u8]) -> Result<()> {
+        let file = self.visit.inode(self.caller, file).await?;
+        let folder = self.changed_folder(folder).await?;
+        self.claim_outcome().await?.link(self.caller, &file, &folder, new_name(name)?).await?;
+        self.tell_changed(&file).await;
+        self.tell_change(&folder).await;
+        Ok(())
+    }
+}

@@ -1,0 +1,135 @@
+//! The arguments of NLM 4 and of NSM.
+
+use bytes::Bytes;
+use lease::{ByteRange, RangeLock};
+
+use crate::handle::FileHandle;
+use crate::status::{Result, Status};
+use crate::v3::Undecodable;
+use crate::xdr::{Reader, Writer};
+
+const TEST: u32 = 1;
+const LOCK: u32 = 2;
+const CANCEL: u32 = 3;
+const UNLOCK: u32 = 4;
+pub(super) const GRANTED: u32 = 5;
+/// Each of the procedures above has a twin this much further on, whose result comes as a call of
+/// the client. That call is this much further on again.
+const TO_MESSAGE: u32 = 5;
+const SHARE: u32 = 20;
+const UNSHARE: u32 = 21;
+const UNMONITORED_LOCK: u32 = 22;
+pub(in crate::v3) const FREE_ALL: u32 = 23;
+pub(in crate::v3) const SM_NOTIFY: u32 = 6;
+const OBJECT_BYTES_MAX: usize = 1024;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Request {
+    pub(super) cookie: Bytes,
+    /// The name that the client gives itself.
+    pub(super) host: Bytes,
+    pub(super) file: FileHandle,
+    pub(super) owner_handle: Bytes,
+    pub(super) svid: u32,
+    pub(super) action: Action,
+    /// The client's procedure that gets the results, if the reply is not to have them.
+    pub(super) result_procedure: Option<u32>,
+    /// The nlm4_lock as it has come. The client finds its waiting process by it.
+    as_sent: Bytes,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Action {
+    Test(RangeLock),
+    /// `boot` is the client's NSM state number.
+    Lock {
+        lock: RangeLock,
+        blocks: bool,
+        boot: u32,
+    },
+    Cancel(RangeLock),
+    Unlock(RangeLock),
+    /// SHARE and UNSHARE, which a client for Windows sends at each open and close.
+    Share {
+        denies: bool,
+    },
+}
+
+fn object(from: &mut Reader) -> Result<Bytes> {
+    // A waiting lock keeps these bytes, and must not keep its whole request.
+    from.bytes(OBJECT_BYTES_MAX).map(|bytes| Bytes::copy_from_slice(&bytes))
+}
+
+/// A length of 0 reaches to the end of the file, and so does one that would reach beyond.
+fn range(from: &mut Reader) -> Result<ByteRange> {
+    let offset = from.u64()?;
+    let length = from.u64()?;
+    Status::BADXDR.when(offset == u64::MAX)?;
+    let to_end = u64::MAX - offset;
+    Ok(ByteRange::new(offset, if length == 0 { to_end } else { length.min(to_end) }))
+}
+
+impl Request {
+    pub(in crate::v3) fn decode(procedure: u32, from: &mut Reader) -> std::result::Result<Request, Undecodable> {
+        let is_message = (TEST + TO_MESSAGE..=UNLOCK + TO_MESSAGE).contains(&procedure);
+        let result_procedure = is_message.then_some(procedure + TO_MESSAGE);
+        let procedure = if is_message { procedure - TO_MESSAGE } else { procedure };
+        if ![TEST, LOCK, CANCEL, UNLOCK, SHARE, UNSHARE, UNMONITORED_LOCK].contains(&procedure) {
+            return Err(Undecodable::Procedure);
+        }
+        let cookie = object(from)?;
+        let blocks = matches!(procedure, LOCK | CANCEL | UNMONITORED_LOCK) && from.flag()?;
+        let exclusive = matches!(procedure, TEST | LOCK | CANCEL | UNMONITORED_LOCK) && from.flag()?;
+        let start = from.rest().clone();
+        let host = object(from)?;
+        let file = FileHandle::decode(&object(from)?).unwrap_or(FileHandle::Root);
+        let owner_handle = object(from)?;
+        if matches!(procedure, SHARE | UNSHARE) {
+            let action = Action::Share { denies: from.u32()? != 0 && procedure == SHARE };
+            return Ok(Request { cookie, host, file, owner_handle, svid: 0, action, result_procedure, as_sent: Bytes::new() });
+        }
+        let svid = from.u32()?;
+        let lock = RangeLock { range: range(from)?, exclusive };
+        let as_sent = Bytes::copy_from_slice(&start[..start.len() - from.rest().len()]);
+        let action = match procedure {
+            TEST => Action::Test(lock),
+            CANCEL => Action::Cancel(lock),
+            UNLOCK => Action::Unlock(lock),
+            _ => {
+                // The table has kept the locks, so a reclaim is an ordinary request.
+                let _reclaims = from.flag()?;
+                Action::Lock { lock, blocks: blocks && procedure == LOCK, boot: from.u32()? }
+            }
+        };
+        Ok(Request { cookie, host, file, owner_handle, svid, action, result_procedure, as_sent })
+    }
+
+    pub(in crate::v3) fn svid(&self) -> u32 {
+        self.svid
+    }
+
+    /// The arguments of GRANTED for this request.
+    pub(super) fn granted_arguments(&self, exclusive: bool) -> Vec<u8> {
+        let mut out = Vec::new();
+        out.bytes(&self.cookie).flag(exclusive).fixed(&self.as_sent);
+        out
+    }
+}
+
+/// A client's notice that it has restarted.
+#[derive(Debug)]
+pub(crate) struct Reboot {
+    pub(super) host: Bytes,
+    /// The client's new NSM state number. None for a client that has no NSM.
+    pub(super) boot: Option<u32>,
+}
+
+impl Reboot {
+    pub(in crate::v3) fn decode_notify(from: &mut Reader) -> Result<Reboot> {
+        Ok(Reboot { host: object(from)?, boot: Some(from.u32()?) })
+    }
+
+    pub(in crate::v3) fn decode_free_all(from: &mut Reader) -> Result<Reboot> {
+        Ok(Reboot { boot: None, ..Reboot::decode_notify(from)? })
+    }
+}

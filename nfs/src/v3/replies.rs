@@ -1,0 +1,98 @@
+//! A machine's recent replies to requests that change something. A repeat at this node waits for
+//! the first try, and gets its reply. A repeat at another node finds the change in the table.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use files::budget::{self, Charged, Kept};
+use parking_lot::Mutex;
+use tokio::sync::OnceCell;
+
+/// A client sends its unanswered requests again before new ones, so few replies can be in doubt.
+const KEPT_MAX: usize = 1024;
+
+/// The reply to one request. It stays empty after a try that has got none.
+pub(super) type SharedReply = Arc<OnceCell<Vec<u8>>>;
+
+#[derive(Debug, Default)]
+pub(super) struct Replies(Mutex<Recent>);
+
+#[derive(Debug, Default)]
+struct Recent {
+    by_hash: BTreeMap<u64, SharedReply>,
+    /// From the oldest on.
+    kept: VecDeque<KeptReply>,
+}
+
+#[derive(Debug)]
+struct KeptReply {
+    hash: u64,
+    is_in_table: bool,
+    /// This reference keeps the reply in `by_hash` when a repeat ends.
+    reply: SharedReply,
+    _charged: Charged,
+}
+
+impl Recent {
+    fn release(&mut self, hash: u64, reply: SharedReply) {
+        drop(reply);
+        if self.by_hash.get(&hash).is_some_and(|reply| Arc::strong_count(reply) == 1) {
+            self.by_hash.remove(&hash);
+        }
+    }
+}
+
+impl Replies {
+    /// The reply to the request with this hash. Pass it to [`end`](Self::end) or
+    /// [`keep`](Self::keep) afterwards.
+    pub(super) fn begin(&self, hash: u64) -> SharedReply {
+        Arc::clone(self.0.lock().by_hash.entry(hash).or_default())
+    }
+
+    /// Forgets a reply, unless it is kept or another try of its request is under way.
+    pub(super) fn end(&self, hash: u64, reply: SharedReply) {
+        self.0.lock().release(hash, reply);
+    }
+
+    /// Keeps a reply. Returns the hash of an older request that the table can forget now.
+    pub(super) fn keep(&self, hash: u64, reply: SharedReply, budget: &Arc<budget::Client>, is_in_table: bool) -> Option<u64> {
+        let charged = budget.charge_if_room(Kept::NfsRecord(reply.get().map_or(0, Vec::capacity)));
+        let mut recent = self.0.lock();
+        let Some(charged) = charged else {
+            // The table still has the change, until its record expires.
+            recent.release(hash, reply);
+            return None;
+        };
+        recent.kept.push_back(KeptReply { hash, is_in_table, reply, _charged: charged });
+        if recent.kept.len() <= KEPT_MAX {
+            return None;
+        }
+        let oldest = recent.kept.pop_front()?;
+        recent.release(oldest.hash, oldest.reply);
+        oldest.is_in_table.then_some(oldest.hash)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reply_outlasts_its_repeats_and_gives_way_to_newer_ones() {
+        let replies = Replies::default();
+        let budget = budget::Client::at([127, 0, 0, 3].into());
+        let answer = |hash| {
+            let reply = replies.begin(hash);
+            reply.set(vec![1]).unwrap();
+            replies.keep(hash, reply, &budget, hash == 0)
+        };
+        assert_eq!(answer(0), None);
+        replies.end(0, replies.begin(0));
+        let repeat = replies.begin(0);
+        assert_eq!(repeat.get(), Some(&vec![1]));
+        replies.end(0, repeat);
+        let forgotten: Vec<u64> = (1..=KEPT_MAX as u64 + 5).filter_map(answer).collect();
+        assert_eq!(forgotten, [0]);
+        assert_eq!(replies.0.lock().by_hash.len(), KEPT_MAX);
+    }
+}

@@ -1,0 +1,137 @@
+//! Reads the lines of exports(5), and the output of `exportfs -v`.
+
+use tenure_catalog::quoted;
+
+use super::Note;
+
+/// One line.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Export {
+    pub(super) path: String,
+    pub(super) clients: Vec<Client>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Client {
+    /// Empty for options without a name, which hold for all machines.
+    pub(super) name: String,
+    /// The line's default options, and then the client's own.
+    pub(super) options: Vec<String>,
+}
+
+/// A line together with its continuations.
+#[derive(Debug, Default)]
+struct Line {
+    number: usize,
+    words: Vec<String>,
+    word: String,
+    is_in_quotes: bool,
+    is_in_parentheses: bool,
+}
+
+impl Line {
+    fn end_word(&mut self) {
+        if !self.word.is_empty() {
+            self.words.push(std::mem::take(&mut self.word));
+        }
+    }
+
+    /// Adds a line of the file. True if a backslash continues it.
+    fn add(&mut self, text: &str) -> bool {
+        let text = text.trim_end();
+        let continued = text.strip_suffix('\\');
+        for character in continued.unwrap_or(text).chars().chain([' ']) {
+            match character {
+                '"' => self.is_in_quotes = !self.is_in_quotes,
+                _ if self.is_in_quotes => self.word.push(character),
+                '#' if self.word.is_empty() => return false,
+                // Only a client has options, so a path may have any parenthesis.
+                '(' | ')' if !self.words.is_empty() => {
+                    self.is_in_parentheses = character == '(';
+                    self.word.push(character);
+                    if character == ')' {
+                        self.end_word();
+                    }
+                }
+                _ if character.is_whitespace() && self.is_in_parentheses => self.word.push(','),
+                _ if character.is_whitespace() => self.end_word(),
+                _ => self.word.push(character),
+            }
+        }
+        continued.is_some()
+    }
+}
+
+/// Replaces each backslash with three octal digits by its byte.
+fn unescaped(word: &str) -> String {
+    let mut bytes = Vec::new();
+    let mut rest = word.as_bytes();
+    while let [first, after @ ..] = rest {
+        let digits = after.get(..3).and_then(|digits| std::str::from_utf8(digits).ok());
+        let escaped = if *first == b'\\' { digits.and_then(|digits| u8::from_str_radix(digits, 8).ok()) } else { None };
+        bytes.push(escaped.unwrap_or(*first));
+        rest = &after[if escaped.is_some() { 3 } else { 0 }..];
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+fn lines_of(text: &str) -> Vec<Line> {
+    let mut lines: Vec<Line> = Vec::new();
+    let mut is_continued = false;
+    for (index, text) in text.replace("\r\n", "\n").split(['\n', '\r']).enumerate() {
+        // exportfs puts the client of a long path on the next line.
+        let is_indented_client = text.starts_with(char::is_whitespace) && !text.trim_start().starts_with(['/', '"']);
+        let follows_path = lines.last().is_some_and(|line| line.words.len() == 1);
+        if !(is_continued || is_indented_client && follows_path) {
+            lines.push(Line { number: index + 1, ..Line::default() });
+        }
+        is_continued = lines.last_mut().is_some_and(|line| line.add(text));
+    }
+    lines
+}
+
+fn options_in(text: &str) -> Vec<String> {
+    text.split(',').filter(|word| !word.is_empty()).map(str::to_ascii_lowercase).collect()
+}
+
+fn clients_in(words: &[String]) -> Vec<Client> {
+    let mut defaults = Vec::new();
+    let mut clients = Vec::new();
+    for word in words {
+        if let Some(options) = word.strip_prefix('-') {
+            defaults.extend(options_in(options));
+            continue;
+        }
+        let (name, options) = word.split_once('(').unwrap_or((word, ""));
+        let options = [defaults.clone(), options_in(options.trim_end_matches(')'))].concat();
+        // A stray comma between two clients must not become a rule for all machines.
+        if !word.trim_matches(',').is_empty() {
+            clients.push(Client { name: name.trim_matches(',').to_owned(), options });
+        }
+    }
+    if clients.is_empty() {
+        clients.push(Client { name: "*".to_owned(), options: defaults });
+    }
+    clients
+}
+
+/// The exports of a file. A line that is none gets a note.
+pub(super) fn read(text: &str, file: &str, left_out: &mut Vec<Note>) -> Vec<Export> {
+    let mut exports = Vec::new();
+    for mut line in lines_of(text) {
+        line.end_word();
+        let Some((path, clients)) = line.words.split_first() else { continue };
+        let fault = if line.is_in_quotes || line.is_in_parentheses {
+            "a quote or a parenthesis is not closed".to_owned()
+        } else if path.starts_with('/') {
+            let names: Vec<String> = path.split('/').filter(|name| !name.is_empty() && *name != ".").map(unescaped).collect();
+            exports.push(Export { path: format!("/{}", names.join("/")), clients: clients_in(clients) });
+            continue;
+        } else {
+            format!("{} is no absolute path", quoted(path))
+        };
+        let text = format!("{fault}: write a line such as /srv/media 10.0.0.0/24(rw)");
+        left_out.push(Note { export: format!("line {} of {file}", line.number), text });
+    }
+    exports
+}
