@@ -57,7 +57,7 @@ def ports(example: Example) -> Iterator[str]:
         for port in service["spec"]["ports"]:
             # A container without capabilities cannot listen on SMB's port.
             number = 4445 if port["port"] == 445 else port["port"]
-            if {"name": port["targetPort"], "containerPort": number, "protocol": "TCP"} not in offered:
+            if {"name": port["targetPort"], "containerPort": number, "protocol": port.get("protocol")} not in offered:
                 yield f"Service {name} sends {port['name']} to {port['targetPort']}, where no container listens on {number}"
     for name, policy in example.of("NetworkPolicy").items():
         for rule in policy["spec"]["ingress"]:
@@ -65,7 +65,7 @@ def ports(example: Example) -> Iterator[str]:
             if not rule.get("from"):
                 yield f"NetworkPolicy {name} lets everybody reach {rule['ports']}"
     for name, port in found:
-        if port.get("protocol") != "TCP":
+        if port.get("protocol") not in ("TCP", "UDP"):
             yield f"{name} has a port without a protocol: {port}"
 
 
@@ -100,6 +100,8 @@ def configuration(example: Example) -> Iterator[str]:
 def jobs(example: Example) -> Iterator[str]:
     """A job is confined as the nodes are, and may reach their port for operators."""
     (nodes,) = (one["spec"]["template"]["spec"] for one in example.of("StatefulSet").values())
+    # Only a node opens the low port of NFS 3.
+    nodes = {**nodes, "securityContext": {key: value for key, value in nodes["securityContext"].items() if key != "sysctls"}}
     for name, job in example.of("Job").items():
         pod, labels = job["spec"]["template"]["spec"], job["spec"]["template"]["metadata"]["labels"]
         keys = ("securityContext", "automountServiceAccountToken", "enableServiceLinks")

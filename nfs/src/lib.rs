@@ -52,6 +52,8 @@ pub use demo::DemoClient;
 pub use gss::fuzz::fuzz_gss;
 #[doc(hidden)]
 pub use open_files::ListedOpen;
+#[doc(hidden)]
+pub use server::NodeSettings;
 pub use server::{Clients, Config, NfsServer};
 
 /// The fuzz target: decodes a record as the server does. Returns the number of valid operations.

@@ -23,7 +23,7 @@ use crate::listed_names::Listings;
 use crate::namespace::Namespace;
 use crate::old_clients::OldClients;
 use crate::recall::Listener;
-use crate::server::Config;
+use crate::server::{Config, NodeSettings};
 use crate::session::{Session, SessionId};
 use crate::state::{OpenKey, Other, Part};
 use crate::status::{Result, Status};
@@ -42,8 +42,7 @@ const CLOSED_AT_ONCE: usize = 128;
 pub(crate) struct Life {
     pub(crate) service: Arc<Service>,
     pub(crate) config: Arc<Config>,
-    /// The domain in the node's file. The catalog's domain goes first.
-    domain: Option<Domain>,
+    pub(crate) of_node: NodeSettings,
     pub(crate) contexts: Contexts,
     pub(crate) clients: Mutex<BTreeMap<ClientId, Arc<Client>>>,
     pub(crate) sessions: Mutex<BTreeMap<SessionId, Arc<Session>>>,
@@ -62,7 +61,7 @@ pub(crate) struct Life {
 }
 
 impl Life {
-    pub(crate) fn new(service: Arc<Service>, config: Arc<Config>, domain: Option<Domain>, ended: CancellationToken) -> Arc<Life> {
+    pub(crate) fn new(service: Arc<Service>, config: Arc<Config>, of_node: NodeSettings, ended: CancellationToken) -> Arc<Life> {
         let (contexts, clients, sessions, verifiers, listings) = Default::default();
         let shares = shares_of(&service).into();
         let life = Arc::new(Life {
@@ -72,7 +71,7 @@ impl Life {
             old_clients: OldClients::default(),
             service,
             config,
-            domain,
+            of_node,
             contexts,
             clients,
             sessions,
@@ -108,13 +107,13 @@ impl Life {
     pub(crate) fn view_for(&self, share: &Arc<Share>, sender: &Credential) -> Option<Arc<Share>> {
         let user = sender.user().map(Arc::as_ref);
         // Only requests with Kerberos use the domain in the node's file.
-        let domain = user.and(self.domain.as_ref());
+        let domain = user.and(self.of_node.domain.as_ref());
         share.for_nfs(Accounts { names: &self.config.names, users: &self.config.users, domain }, user)
     }
 
     /// The domain whose tickets the server accepts now.
     pub(crate) fn kerberos_domain(&self) -> Option<Domain> {
-        self.config.users.domain().or_else(|| self.domain.clone()).filter(|_| self.service.has_nfs_kerberos())
+        self.config.users.domain().or_else(|| self.of_node.domain.clone()).filter(|_| self.service.has_nfs_kerberos())
     }
 
     pub(crate) fn all_clients(&self) -> Vec<Arc<Client>> {
@@ -269,7 +268,7 @@ impl Life {
         let before = std::mem::replace(&mut *self.shares.lock(), now.clone());
         if before != now {
             // The change may have cured the clients. Those that it has not cured will try again.
-            self.end_warnings(false);
+            self.end_all_warnings();
         }
         let mut checks = Vec::new();
         for client in self.all_clients() {
@@ -304,7 +303,7 @@ impl Life {
         loop {
             tokio::time::sleep(SWEEP_EVERY).await;
             self.contexts.sweep(self.kerberos_domain().is_some());
-            self.end_warnings(true);
+            self.end_expired_warnings();
             self.sweep_machines();
             for client in self.all_clients() {
                 self.sweep_delegations(&client);
@@ -341,6 +340,6 @@ pub(crate) async fn close(caller: &mut Caller<'_>, part: Part) -> files::Result<
 impl Drop for Life {
     /// The shares outlast an incarnation, and would keep its warnings for ever.
     fn drop(&mut self) {
-        self.end_warnings(false);
+        self.end_all_warnings();
     }
 }

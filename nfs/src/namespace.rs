@@ -1,5 +1,5 @@
 //! The paths under which clients find shares. Each share lies in the root under its name, and at
-//! each path of its key `nfs_path`. The server makes up the folders that lead to those paths.
+//! each path of its key `nfs_path`. Pseudo folders lead to those paths (RFC 8881, 7.3).
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -23,7 +23,7 @@ fn joined(folder: &[Vec<u8>], name: &[u8]) -> Path {
     [folder, &[name.to_vec()]].concat()
 }
 
-/// The handle of a folder that the server has made up.
+/// The handle of a pseudo folder.
 pub(crate) fn handle_of(folder: &[Vec<u8>]) -> FileHandle {
     if folder.is_empty() { FileHandle::Root } else { FileHandle::Above(xxh3_64(&folder.join(&b'/'))) }
 }
@@ -41,7 +41,7 @@ pub(crate) struct Namespace {
 #[derive(Debug)]
 pub(crate) enum Target {
     Share(Arc<ShareSpec>),
-    /// A folder that the server has made up.
+    /// A pseudo folder.
     Folder(FileHandle),
 }
 
@@ -111,7 +111,7 @@ impl View<'_> {
         leads_to_share.then(|| Target::Folder(handle_of(path)))
     }
 
-    /// The names in a folder that the server has made up.
+    /// The names in a pseudo folder.
     pub(crate) fn names_in(&self, folder: &Path) -> Vec<Vec<u8>> {
         let is_shown = |id: u64| {
             let is_working = self.life.service.shares.with_id(id).is_some_and(|slot| slot.is_working());

@@ -61,9 +61,15 @@ impl Life {
         }
     }
 
-    /// Ends the warnings about the clients that have not tried for a while, or else all.
-    pub(crate) fn end_warnings(&self, only_old: bool) {
-        let is_due = |warned: &Warned| !only_old || warned.last_try.elapsed() > WARNED_FOR;
+    pub(crate) fn end_all_warnings(&self) {
+        self.end_warnings(|_| true);
+    }
+
+    pub(crate) fn end_expired_warnings(&self) {
+        self.end_warnings(|warned| warned.last_try.elapsed() > WARNED_FOR);
+    }
+
+    fn end_warnings(&self, is_due: impl Fn(&Warned) -> bool) {
         let due: Vec<IpAddr> =
             self.old_clients.0.lock().iter().filter(|(_, warned)| is_due(warned)).map(|(client, _)| *client).collect();
         for client in due {

@@ -29,6 +29,7 @@ const CONNECTIONS_PER_ADDRESS_MAX: usize = 16_384;
 /// The pause after the host has failed to open the port, or to hand over a connection.
 const RETRY: Duration = Duration::from_millis(500);
 
+/// How often the node retries its ports and renews their warnings.
 const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 
 /// The settings of the server.
@@ -46,6 +47,16 @@ pub struct Config {
     pub names: ServerNames,
     /// The users, which give uids their SIDs.
     pub users: Users,
+}
+
+/// The further settings that only a node has.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default)]
+pub struct NodeSettings {
+    /// The domain in the node's file. The catalog's domain goes first.
+    pub domain: Option<Domain>,
+    /// Clients reach all nodes under one address, which a load balancer translates.
+    pub is_translated: bool,
 }
 
 /// A running server. It stops when it is dropped.
@@ -141,18 +152,18 @@ impl NfsServer {
     /// Listens, and serves clients while `service` has an incarnation.
     #[expect(clippy::unused_async, reason = "programs await it, and it needs the runtime")]
     pub async fn start(config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> io::Result<NfsServer> {
-        NfsServer::start_with_domain(None, config, service, pool)
+        NfsServer::start_on_node(NodeSettings::default(), config, service, pool)
     }
 
-    /// Like [`NfsServer::start`], with the domain in the node's file. Call it within the runtime.
+    /// Like [`NfsServer::start`], with further settings. Call it within the runtime.
     #[doc(hidden)]
-    pub fn start_with_domain(
-        domain: Option<Domain>,
+    pub fn start_on_node(
+        of_node: NodeSettings,
         config: Config,
         service: watch::Receiver<Option<Arc<Service>>>,
         pool: Arc<Pool>,
     ) -> io::Result<NfsServer> {
-        let server = NfsServer::closed(domain, config, service, pool);
+        let server = NfsServer::closed(of_node, config, service, pool);
         server.clients.0.open()?;
         server.clients.0.keep_following();
         Ok(server)
@@ -161,24 +172,19 @@ impl NfsServer {
     /// Starts a server that listens from the first export of a share on.
     #[doc(hidden)]
     pub fn start_on_demand(
-        domain: Option<Domain>,
+        of_node: NodeSettings,
         config: Config,
         service: watch::Receiver<Option<Arc<Service>>>,
         pool: Arc<Pool>,
     ) -> NfsServer {
-        let server = NfsServer::closed(domain, config, service, pool);
+        let server = NfsServer::closed(of_node, config, service, pool);
         server.clients.0.keep_following();
         server
     }
 
-    fn closed(
-        domain: Option<Domain>,
-        config: Config,
-        service: watch::Receiver<Option<Arc<Service>>>,
-        pool: Arc<Pool>,
-    ) -> NfsServer {
+    fn closed(of_node: NodeSettings, config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> NfsServer {
         let (address, stop, (present, lives)) = (config.listen, CancellationToken::new(), watch::channel(None));
-        tokio::spawn(stop.clone().run_until_cancelled_owned(live(Arc::new(config), domain, service, present)));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(live(Arc::new(config), of_node, service, present)));
         let port = Port { address, is_open: false.into(), discovery: None.into(), lives, pool, stop };
         NfsServer { clients: Clients(Arc::new(port)) }
     }
@@ -191,7 +197,7 @@ impl NfsServer {
 
 async fn live(
     config: Arc<Config>,
-    domain: Option<Domain>,
+    of_node: NodeSettings,
     mut services: watch::Receiver<Option<Arc<Service>>>,
     present: watch::Sender<Option<Arc<Life>>>,
 ) {
@@ -200,7 +206,7 @@ async fn live(
         let life = services
             .borrow_and_update()
             .clone()
-            .map(|service| Life::new(service, Arc::clone(&config), domain.clone(), ended.clone()));
+            .map(|service| Life::new(service, Arc::clone(&config), of_node.clone(), ended.clone()));
         present.send_replace(life.clone());
         let _ends_connections = ended.drop_guard();
         tokio::select! {

@@ -198,7 +198,7 @@ impl Request {
             Operation::File(request) => return Box::pin(request.answer(&incoming)).await,
             Operation::Lock(request) => Box::pin(request.answer(&incoming, turn)).await?,
             Operation::Reboot(reboot) => {
-                incoming.life.note_reboot(incoming.peer.client.ip(), &reboot).await.ok()?;
+                incoming.life.note_reboot(incoming.peer.client, &reboot).await.ok()?;
                 Vec::new()
             }
         };

@@ -143,6 +143,9 @@ users = "/etc/tenure/smb/users"
 {{- if ($values.nfs).enabled }}
 [nfs]
 listen = {{ printf "%s:2049" $values.listenAddress | quote }}
+{{- if $values.nfs.version3 }}
+translated = true
+{{- end }}
 {{- with $values.nfs.config }}
 {{ trim . }}
 {{- end }}

@@ -105,7 +105,7 @@ def read_and_write_steadily(descriptor: int, count: int) -> None:
 def write_without_commit(descriptor: int, data: bytes, offset: int) -> None:
     """Returns when an NFS server has answered an unstable write."""
     os.pwrite(descriptor, data, offset)
-    # The flags start the write in the background. Linux sends only such a write as unstable.
+    # With both flags in one call, Linux would commit too.
     start_write, wait = 2, 4
     for flag in (start_write, wait):
         assert ctypes.CDLL(None).sync_file_range(descriptor, ctypes.c_int64(0), ctypes.c_int64(0), flag) == 0

@@ -141,6 +141,9 @@ def check_raw_lock_requests() -> None:
         notify(lock, 3)
         notify(lock, 5, "127.0.0.21")
         notify(replace(lock, host="neighbour"), 5)
+        cluster.do("share", "set", "locks", f"{EXPORTED}(secure)")
+        notify(lock, 5)
+        cluster.do("share", "set", "locks", EXPORTED)
         assert not is_free(lock)
         notify(lock, 5)
         assert is_free(lock)
@@ -179,6 +182,13 @@ def check_raw_lock_requests() -> None:
         shared = [replace(whole, offset=offset, length=1, exclusive=False) for offset in (9, 10, 20, 30, 1 << 62)]
         equal([is_free(lock) for lock in shared], [False, True, True, False, False])
 
+    def a_client_can_unlock_after_it_has_lost_the_share() -> None:
+        lock = new_lock("withdrawn")
+        client.lock(lock)
+        cluster.do("share", "set", "locks", "nfs3=false")
+        client.unlock(lock)
+        equal(locks_on(cluster, "withdrawn"), [])
+
     def a_user_needs_the_right_to_the_file() -> None:
         lock = new_lock("private")
         (host / "private").chmod(0o600)
@@ -196,4 +206,16 @@ def check_raw_lock_requests() -> None:
             a_cancelled_lock_is_not_granted,
             ranges_follow_posix,
             a_user_needs_the_right_to_the_file,
+            a_client_can_unlock_after_it_has_lost_the_share,
         )
+
+
+def check_a_client_behind_a_load_balancer_unlocks_at_another_node() -> None:
+    with Cluster("translated = true") as cluster:
+        cluster.form(2)
+        host = cluster.open_share("locks", EXPORTED, "nfs3=true")
+        first, second = (Nfs3(UIDS["alice"], cluster.host(node)) for node in (1, 2))
+        lock = Lock(first.handle(f"locks/{put(host / 'file').name}"))
+        first.lock(lock)
+        second.unlock(lock)
+        equal(locks_on(cluster, "file"), [])

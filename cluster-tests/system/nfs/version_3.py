@@ -32,6 +32,7 @@ from nfs.linux import OTHERS_READ, use_files
 
 UNCACHED = "vers=3,actimeo=0,lookupcache=none"
 POOL = f'addresses = ["{V4}/24 on eth0"]'
+PART_BYTES = 3 << 20
 GET, DUMP, CALLIT, TCP = 3, 4, 5, 6
 # Each program leaves a tree that depends only on its input.
 PROGRAMS = """
@@ -226,14 +227,16 @@ def check_unstable_writes_survive_a_drain_and_a_kill() -> None:
         host = cluster.export("moving", "nfs3=true", "permissions=unix")
         point = linux.mount(f"{V4}:/moving", "vers=3,nolock")
         descriptor = linux.call(os.open, point / "file", os.O_RDWR | os.O_CREAT)
-        for number, fault in enumerate(("drain", "kill")):
-            linux.call(guest_calls.write_without_commit, descriptor, guest_calls.block(number), number * guest_calls.BLOCK)
-            equal((host / "file").stat().st_size, (number + 1) * guest_calls.BLOCK)
+        # Linux sends a write as stable if all of it fits into one request.
+        parts = {"drain": b"d" * PART_BYTES, "kill": b"k" * PART_BYTES}
+        for number, (fault, part) in enumerate(parts.items()):
+            linux.call(guest_calls.write_without_commit, descriptor, part, number * PART_BYTES)
+            equal((host / "file").stat().st_size, (number + 1) * PART_BYTES)
             with cluster.fault(fault, holders(V4)[0]):
-                # A machine that loses its power loses such a write too.
-                os.truncate(host / "file", number * guest_calls.BLOCK)
+                # A machine that loses its power loses such writes too.
+                os.truncate(host / "file", number * PART_BYTES)
                 linux.call(os.fsync, descriptor)
-        equal((host / "file").read_bytes(), guest_calls.block(0) + guest_calls.block(1))
+        assert (host / "file").read_bytes() == b"".join(parts.values())
 
 
 def check_raw_requests() -> None:

@@ -4,7 +4,7 @@ use files::posix::{Inode, InodeAttributes};
 use files::{AccessMask, Caller, Name, ShareSpec};
 
 use super::Compound;
-use super::places::of_made_up;
+use super::places::of_pseudo_folder;
 use crate::attributes::{FILE_HANDLE, INODES, READ_ERROR, SPACE, Source, WRITE_ONLY};
 use crate::entries::stale;
 use crate::handle::FileHandle;
@@ -85,7 +85,7 @@ impl Compound {
             for (_, name) in names {
                 sources.push(match self.target_in(handle, name.host_bytes()) {
                     Ok(Target::Share(share)) => self.source_of_top(caller, &share).await?,
-                    Ok(Target::Folder(handle)) => Some(Source::new(handle, of_made_up(handle), self.life.announced_lease())),
+                    Ok(Target::Folder(handle)) => Some(Source::new(handle, of_pseudo_folder(handle), self.life.announced_lease())),
                     Err(_) => None,
                 });
             }
@@ -120,7 +120,7 @@ impl Compound {
         let top = self.exported(share.share.get(), &self.credential)?.top_inode(caller).await?;
         let mut file = top.attributes(caller).await?;
         if !self.meets_level(share.nfs_security) {
-            file = InodeAttributes { id: file.id, ..of_made_up(FileHandle::Root) };
+            file = InodeAttributes { id: file.id, ..of_pseudo_folder(FileHandle::Root) };
         }
         Ok(Some(Source::new(FileHandle::of(&top), file, self.life.announced_lease())))
     }

@@ -282,7 +282,7 @@ impl Compound {
     pub(super) async fn source(&mut self, caller: &mut Caller<'_>, wanted: u128) -> Result<Source> {
         let (handle, lease_time) = (self.current()?.handle, self.life.announced_lease());
         Status::INVAL.when(wanted & WRITE_ONLY != 0)?;
-        let Some(share) = handle.share() else { return Ok(Source::new(handle, of_made_up(handle), lease_time)) };
+        let Some(share) = handle.share() else { return Ok(Source::new(handle, of_pseudo_folder(handle), lease_time)) };
         let mut source = Source::new(handle, self.attributes(caller, share).await?, lease_time);
         if self.recall_writers(&[Some(source.file)], wanted).await? {
             // The inode may have kept the attributes from its lookup.
@@ -319,7 +319,7 @@ impl Compound {
 }
 
 /// A folder above the shares always counts as changed, so that clients see a new share at once.
-pub(super) fn of_made_up(folder: FileHandle) -> InodeAttributes {
+pub(super) fn of_pseudo_folder(folder: FileHandle) -> InodeAttributes {
     let id = if let FileHandle::Above(hash) = folder { FileId::from_u128(hash.into()) } else { FileId::default() };
     let (created, accessed, written, changed) = (UNIX_EPOCH, UNIX_EPOCH, UNIX_EPOCH, SystemTime::now());
     let (kind, attributes) = (Kind::Directory, Attributes::DIRECTORY);

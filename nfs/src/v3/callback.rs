@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpSocket;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 
 use super::portmap::{self, Binding, PORTMAP_PORT, Transport};
@@ -58,10 +58,13 @@ pub(super) fn results_of(reply: Vec<u8>) -> io::Result<Reader> {
     if is_accepted && from.u32()? == 0 { Ok(from) } else { Err(io::Error::other("the call was refused")) }
 }
 
-async fn call(source: IpAddr, target: SocketAddr, procedure: Procedure, arguments: &[u8]) -> io::Result<Reader> {
+async fn connect(source: IpAddr, target: SocketAddr) -> io::Result<TcpStream> {
     let socket = if source.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.bind(SocketAddr::new(source, 0))?;
-    let mut stream = socket.connect(target).await?;
+    socket.connect(target).await
+}
+
+async fn call(mut stream: TcpStream, procedure: Procedure, arguments: &[u8]) -> io::Result<Reader> {
     stream.write_all(&record_of(procedure, arguments)).await?;
     let mut reply = Vec::new();
     loop {
@@ -75,27 +78,34 @@ async fn call(source: IpAddr, target: SocketAddr, procedure: Procedure, argument
 
 /// The port of a client's lock manager. It changes whenever the client has unmounted all shares.
 async fn lock_manager_port(source: IpAddr, client: IpAddr) -> io::Result<u16> {
-    let mapper = SocketAddr::new(client, PORTMAP_PORT);
+    let mapper = connect(source, SocketAddr::new(client, PORTMAP_PORT)).await?;
     let query = |version| Procedure { program: Program::Portmap, version, number: portmap::GET };
     let mut arguments = Vec::new();
     let port = if client.is_ipv4() {
         arguments.u32(Program::Nlm.number()).u32(4).u32(Transport::Tcp as u32).u32(0);
-        u16::try_from(call(source, mapper, query(2), &arguments).await?.u32()?).ok()
+        u16::try_from(call(mapper, query(2), &arguments).await?.u32()?).ok()
     } else {
         let netid = Transport::Tcp.netid(true).into();
         Binding { program: Program::Nlm.number(), version: 4, netid, address: "".into() }.encode(&mut arguments);
-        let address = call(source, mapper, query(3), &arguments).await?.bytes(REPLY_BYTES_MAX)?;
+        let address = call(mapper, query(3), &arguments).await?.bytes(REPLY_BYTES_MAX)?;
         portmap::parse_universal_address(&address).map(|address| address.port())
     };
     port.filter(|port| *port != 0).ok_or_else(|| io::Error::other("the client's port mapper knows no lock manager"))
 }
 
-/// Calls a procedure of a client's lock manager. A client accepts that only from the address that
-/// it has mounted, so `source` has to be that one.
-pub(super) async fn call_lock_manager(source: IpAddr, client: IpAddr, number: u32, arguments: &[u8]) -> io::Result<Reader> {
-    let steps = async {
-        let manager = SocketAddr::new(client, lock_manager_port(source, client).await?);
-        call(source, manager, Procedure { program: Program::Nlm, version: 4, number }, arguments).await
-    };
-    timeout(ANSWERED_WITHIN, steps).await?
+/// A connection to a client's lock manager, for one call.
+#[derive(Debug)]
+pub(super) struct LockManager(TcpStream);
+
+impl LockManager {
+    /// A client accepts calls only from the address that it has mounted, so `source` has to be that one.
+    pub(super) async fn connect(source: IpAddr, client: IpAddr) -> io::Result<LockManager> {
+        let steps = async { connect(source, SocketAddr::new(client, lock_manager_port(source, client).await?)).await };
+        timeout(ANSWERED_WITHIN, steps).await?.map(LockManager)
+    }
+
+    /// The client may have carried the call out even if this fails.
+    pub(super) async fn call(self, number: u32, arguments: &[u8]) -> io::Result<Reader> {
+        timeout(ANSWERED_WITHIN, call(self.0, Procedure { program: Program::Nlm, version: 4, number }, arguments)).await?
+    }
 }

@@ -83,19 +83,19 @@ impl Ports {
     }
 
     async fn keep_open<F: Future<Output = ()> + Send + 'static>(self: &Arc<Self>, accept: impl Fn(TcpListener) -> F) {
-        let mut has_monitor = false;
-        let mut has_mapper = false;
-        while !(has_monitor && has_mapper) {
+        let mut has_nsm_port = false;
+        let mut has_portmap_port = false;
+        while !(has_nsm_port && has_portmap_port) {
             let mut problem = None;
-            if !has_monitor {
+            if !has_nsm_port {
                 let opened = Datagrams::bind(self.listen).map(|socket| self.serve(socket, Program::Nsm));
-                has_monitor = opened.is_ok();
+                has_nsm_port = opened.is_ok();
                 problem =
                     opened.err().map(|error| format!("the node cannot open UDP port {} for NFS 3: {error}", self.listen.port()));
             }
-            if !has_mapper {
+            if !has_portmap_port {
                 match self.open_mapper(&accept) {
-                    Ok(()) => has_mapper = true,
+                    Ok(()) => has_portmap_port = true,
                     Err(error) => problem = self.register(&error).await.or(problem),
                 }
             }
@@ -118,7 +118,7 @@ impl Ports {
     }
 
     /// Registers with rpcbind, because the node cannot have port 111. Returns a warning.
-    async fn register(self: &Arc<Self>, of_port: &io::Error) -> Option<String> {
+    async fn register(self: &Arc<Self>, bind_error: &io::Error) -> Option<String> {
         let ports = Arc::clone(self);
         let register = move || {
             let mut is_registered = ports.is_registered.lock();
@@ -131,7 +131,7 @@ impl Ports {
             Ok(taken) => taken,
             Err(error) => {
                 return Some(format!(
-                    "NFS 3 clients cannot find the node: it can neither open port {PORTMAP_PORT} ({of_port}) nor reach rpcbind at {} ({error})",
+                    "NFS 3 clients cannot find the node: it can neither open port {PORTMAP_PORT} ({bind_error}) nor reach rpcbind at {} ({error})",
                     rpcbind::SOCKET
                 ));
             }
@@ -180,7 +180,9 @@ async fn answer(life: &Life, program: Program, sender: SocketAddr, datagram: &[u
     match Operation::decode(procedure, &mut from) {
         Ok(Operation::Null) => {}
         Ok(Operation::Portmap(query)) => reply.extend(query.answer(life.config.listen, None)),
-        Ok(Operation::Reboot(reboot)) => life.note_reboot(sender.ip().to_canonical(), &reboot).await.ok()?,
+        Ok(Operation::Reboot(reboot)) => {
+            life.note_reboot(SocketAddr::new(sender.ip().to_canonical(), sender.port()), &reboot).await.ok()?
+        }
         Ok(Operation::Mount(_) | Operation::File(_) | Operation::Lock(_)) => return None,
         Err(fault) => reply = fault.reply(xid, program),
     }

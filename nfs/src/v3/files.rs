@@ -16,7 +16,7 @@ use lease::NfsRequest;
 pub(crate) use self::decode::Request;
 use self::decode::{Action, Creation};
 use super::attributes;
-use super::serving::{Incoming, Record, Task, Visit};
+use super::serving::{Attempt, Incoming, Record, Task};
 use crate::entries::stale;
 use crate::onc;
 use crate::session::DATA_BYTES_MAX;
@@ -52,7 +52,7 @@ impl Request {
 
     /// Carries a change out, or waits for its first try at this node and takes that reply.
     async fn serve_once(&self, call: &Incoming) -> Result<Vec<u8>> {
-        let machine = call.machine_for(self.share()?)?;
+        let machine = call.machine_for(self)?;
         let shared = machine.replies.begin(call.hash);
         let mut is_first = false;
         let serve = async || {
@@ -65,7 +65,7 @@ impl Request {
             Ok(reply)
         };
         let reply = shared.get_or_try_init(serve).await.cloned();
-        // A second WRITE writes the same bytes, and its client has sent no other for them since.
+        // The node keeps no reply to a WRITE, because a repeat writes the same bytes.
         if !is_first || matches!(self.action, Action::Write { .. }) {
             machine.replies.end(call.hash, shared);
         } else if let Some(hash) = machine.replies.keep(call.hash, shared, &machine.budget, self.record() != Record::None) {
@@ -115,19 +115,19 @@ impl Task for Request {
         matches!(self.action, Action::GetAttributes | Action::Access(_) | Action::Space | Action::Limits | Action::PathLimits)
     }
 
-    fn audited(&self, visit: &Visit<'_>) -> Audited {
-        let mut audited = Audited { action: self.action.name(), path: visit.path_of(self.file, self.action.entry()), to: None };
+    fn audited(&self, attempt: &Attempt<'_>) -> Audited {
+        let mut audited = Audited { action: self.action.name(), path: attempt.path_of(self.file, self.action.entry()), to: None };
         if let Action::Rename { to, new, .. } | Action::Link { to, new } = &self.action {
-            audited.to = Some(visit.path_of(*to, Some(new)));
+            audited.to = Some(attempt.path_of(*to, Some(new)));
         }
         audited
     }
 
-    async fn run(&self, visit: &mut Visit<'_>, caller: &mut Caller<'_>) -> Result<Vec<u8>> {
-        let mut out = onc::success(visit.call.xid);
+    async fn run(&self, attempt: &mut Attempt<'_>, caller: &mut Caller<'_>) -> Result<Vec<u8>> {
+        let mut out = onc::success(attempt.call.xid);
         out.u32(Status::OK.0);
         let file = self.file;
-        let mut reply = Reply { visit, caller, out };
+        let mut reply = Reply { attempt, caller, out };
         match &self.action {
             Action::GetAttributes => Box::pin(reply.get_attributes(file)).await,
             Action::SetAttributes { settings, guard } => Box::pin(reply.set_attributes(file, *settings, *guard)).await,
@@ -154,14 +154,14 @@ impl Task for Request {
 
 /// One try of a request, with its reply so far.
 struct Reply<'a, 'v, 'c> {
-    visit: &'a mut Visit<'v>,
+    attempt: &'a mut Attempt<'v>,
     caller: &'a mut Caller<'c>,
     out: Vec<u8>,
 }
 
 impl Reply<'_, '_, '_> {
     fn share(&self) -> u64 {
-        self.visit.share.config().share.get()
+        self.attempt.share.config().share.get()
     }
 
     async fn attributes(&mut self, inode: &Inode) -> Result<InodeAttributes> {
@@ -183,26 +183,26 @@ impl Reply<'_, '_, '_> {
         self.attributes(inode).await
     }
 
-    fn tell(&mut self, file: Option<&InodeAttributes>) {
+    fn append_attributes(&mut self, file: Option<&InodeAttributes>) {
         let share = self.share();
         attributes::encode_optional(&mut self.out, share, file);
     }
 
     /// Appends a post_op_attr after a change. The change stands even if the attributes cannot be
     /// read, and the client's next GETATTR gets that error.
-    async fn tell_changed(&mut self, inode: &Inode) {
+    async fn append_fresh_attributes(&mut self, inode: &Inode) {
         let mut inode = inode.clone();
         inode.forget_lookup();
         // The inode of a special file keeps the attributes from before the change.
         let is_special = matches!(inode.file_type(), FileType::Special(_));
         let file = if is_special { None } else { self.attributes(&inode).await.ok() };
-        self.tell(file.as_ref());
+        self.append_attributes(file.as_ref());
     }
 
     /// Appends a wcc_data. It has no attributes from before the change, because the client would
     /// conclude that no other node has changed the file meanwhile.
-    async fn tell_change(&mut self, inode: &Inode) {
+    async fn append_wcc_data(&mut self, inode: &Inode) {
         self.out.flag(false);
-        self.tell_changed(inode).await;
+        self.append_fresh_attributes(inode).await;
     }
 }

@@ -6,7 +6,7 @@ mod order;
 mod waits;
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use files::budget::{Charged, Kept};
 use files::{Audited, Caller};
@@ -20,8 +20,8 @@ pub(crate) use self::decode::{Reboot, Request};
 pub(crate) use self::order::LockOrder;
 pub(super) use self::order::Turn;
 use self::waits::{WaitKey, Waits};
-use super::callback::call_lock_manager;
-use super::serving::{Incoming, Task, Visit};
+use super::callback::LockManager;
+use super::serving::{Attempt, Incoming, Task};
 use crate::entries::regular;
 use crate::handle::FileHandle;
 use crate::life::Life;
@@ -29,7 +29,7 @@ use crate::lock_wait::is_stand_in;
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
 
-/// The log carries so many unlocks in one batch.
+/// The number of unlocks that the node sends to the log together.
 const UNLOCKED_AT_ONCE: usize = 128;
 
 /// An nlm4_stats.
@@ -65,7 +65,7 @@ impl From<Verdict> for Outcome {
 pub(super) struct Locks {
     waits: Waits,
     /// The NSM state number of each host whose older locks the node has freed.
-    boots: Mutex<BTreeMap<NfsClient, (u32, Charged)>>,
+    nsm_states: Mutex<BTreeMap<NfsClient, (u32, Charged)>>,
 }
 
 impl Request {
@@ -87,8 +87,9 @@ impl Request {
         let Some(procedure) = self.result_procedure else { return Some(results) };
         // A stranger must not make the node call anybody.
         let client = call.peer.client.ip();
+        let send = async { LockManager::connect(call.peer.server, client).await?.call(procedure, &results).await };
         if call.life.offers_nfs3_to(client)
-            && let Err(error) = call_lock_manager(call.peer.server, client, procedure, &results).await
+            && let Err(error) = send.await
         {
             tracing::debug!(%client, %error, "cannot send the result of a lock request; the client will ask again");
         }
@@ -115,26 +116,33 @@ impl Request {
         out
     }
 
-    fn wait_key(&self, visit: &Visit<'_>, lock: RangeLock) -> Result<WaitKey> {
-        let peer = &visit.call.peer;
+    fn wait_key(&self, attempt: &Attempt<'_>, lock: RangeLock) -> Result<WaitKey> {
+        let peer = &attempt.call.peer;
         Ok(WaitKey {
-            file: visit.key_of(self.file)?,
+            file: attempt.key_of(self.file)?,
             host: nfs3::lock_host(peer.client.ip(), &self.host),
-            process: Process::new(self.svid, &self.owner_handle, peer.server),
+            process: Process::new(self.svid, &self.owner_handle, attempt.call.life.address_known_as(peer.server)),
             offset: lock.range.offset,
             length: lock.range.length,
             exclusive: lock.exclusive,
         })
     }
 
-    async fn lock(&self, visit: &mut Visit<'_>, caller: &mut Caller<'_>, key: WaitKey, boot: u32, blocks: bool) -> Result<Verdict> {
-        let inode = regular(visit.inode(caller, self.file).await?)?;
+    async fn lock(
+        &self,
+        attempt: &mut Attempt<'_>,
+        caller: &mut Caller<'_>,
+        key: WaitKey,
+        nsm_state: u32,
+        blocks: bool,
+    ) -> Result<Verdict> {
+        let inode = regular(attempt.inode(caller, self.file).await?)?;
         inode.require_data_access(caller, key.exclusive).await?;
-        note_boot(visit, key.host, boot).await?;
-        let owner = NfsOwner { client: key.host, owner: key.process.in_boot(boot) };
+        note_nsm_state(attempt, key.host, nsm_state).await?;
+        let owner = NfsOwner { client: key.host, owner: key.process.in_boot(nsm_state) };
         // A node that the client has left could undo what the client has done since.
-        Status::DELAY.when(visit.machine.has_left.is_cancelled())?;
-        let waits = &visit.machine.locks.waits;
+        Status::DELAY.when(attempt.machine.has_left.is_cancelled())?;
+        let waits = &attempt.machine.locks.waits;
         match inode.lock(caller, owner, key.lock()).await.map_err(Status::from) {
             Ok(()) => {
                 waits.cancel(&key).await;
@@ -142,7 +150,7 @@ impl Request {
                 Ok(Verdict::Granted)
             }
             Err(Status::DENIED) if blocks => {
-                self.wait(visit, caller, inode, key, owner);
+                self.wait(attempt, caller, inode, key, owner);
                 Ok(Verdict::Blocked)
             }
             Err(Status::DENIED) => Ok(Verdict::Denied),
@@ -150,8 +158,8 @@ impl Request {
         }
     }
 
-    async fn test(&self, visit: &mut Visit<'_>, caller: &mut Caller<'_>, key: WaitKey) -> Result<Outcome> {
-        let inode = regular(visit.inode(caller, self.file).await?)?;
+    async fn test(&self, attempt: &mut Attempt<'_>, caller: &mut Caller<'_>, key: WaitKey) -> Result<Outcome> {
+        let inode = regular(attempt.inode(caller, self.file).await?)?;
         inode.require_data_access(caller, false).await?;
         inode.recall_cached_locks(caller).await?;
         let own = owners_of(caller, &key).await?.pop();
@@ -163,33 +171,33 @@ impl Request {
     }
 }
 
-/// The owners under which a process has locked any of these bytes. Only LOCK names the boot, which
+/// The owners under which a process has locked any of these bytes. Only LOCK names the NSM state, which
 /// is a part of the owner.
 async fn owners_of(caller: &Caller<'_>, key: &WaitKey) -> Result<Vec<NfsOwner>> {
     let owners = caller.service.lock_owners_in(key.file.clone(), key.host, key.lock().range).await?;
     Ok(owners.into_iter().filter(|owner| Process::of(owner.owner).0 == key.process).collect())
 }
 
-async fn unlock(visit: &Visit<'_>, caller: &mut Caller<'_>, key: &WaitKey) -> Result<Verdict> {
-    visit.machine.locks.waits.settle(key);
+async fn unlock(attempt: &Attempt<'_>, caller: &mut Caller<'_>, key: &WaitKey) -> Result<Verdict> {
+    attempt.machine.locks.waits.settle(key);
     for owner in owners_of(caller, key).await? {
-        Status::DELAY.when(visit.machine.has_left.is_cancelled())?;
+        Status::DELAY.when(attempt.machine.has_left.is_cancelled())?;
         caller.unlock_range(key.file.clone(), owner, key.lock().range).await?;
     }
     Ok(Verdict::Granted)
 }
 
 /// Frees a host's locks from before its reboot, in case its notice of the reboot was lost.
-async fn note_boot(visit: &Visit<'_>, host: NfsClient, boot: u32) -> Result<()> {
-    let boots = &visit.machine.locks.boots;
-    if boots.lock().get(&host).is_some_and(|(known, _)| *known == boot) {
+async fn note_nsm_state(attempt: &Attempt<'_>, host: NfsClient, nsm_state: u32) -> Result<()> {
+    let nsm_states = &attempt.machine.locks.nsm_states;
+    if nsm_states.lock().get(&host).is_some_and(|(known, _)| *known == nsm_state) {
         return Ok(());
     }
-    let charged = visit.machine.budget.charge(Kept::NfsRecord(0))?;
-    let life = &visit.call.life;
-    life.service.note_owner(host.guid(), &visit.call.peer.origin, false);
-    life.free_locks(visit.machine.address, host, Some(boot)).await?;
-    boots.lock().insert(host, (boot, charged));
+    let charged = attempt.machine.budget.charge(Kept::NfsRecord(0))?;
+    let life = &attempt.call.life;
+    life.service.note_owner(host.guid(), &attempt.call.peer.origin, false);
+    life.free_locks(attempt.machine.address, host, Some(nsm_state)).await?;
+    nsm_states.lock().insert(host, (nsm_state, charged));
     Ok(())
 }
 
@@ -204,11 +212,15 @@ impl Task for Request {
         matches!(self.action, Action::Unlock(_) | Action::Cancel(_))
     }
 
-    fn audited(&self, visit: &Visit<'_>) -> Audited {
-        Audited { action: "lock", path: visit.path_of(self.file, None), to: None }
+    fn only_releases(&self) -> bool {
+        self.is_for_any_user()
     }
 
-    async fn run(&self, visit: &mut Visit<'_>, caller: &mut Caller<'_>) -> Result<Outcome> {
+    fn audited(&self, attempt: &Attempt<'_>) -> Audited {
+        Audited { action: "lock", path: attempt.path_of(self.file, None), to: None }
+    }
+
+    async fn run(&self, attempt: &mut Attempt<'_>, caller: &mut Caller<'_>) -> Result<Outcome> {
         let verdict = match self.action {
             // NFS 3 has no open that could keep a deny mode.
             Action::Share { denies } => {
@@ -221,14 +233,14 @@ impl Task for Request {
             // Nothing changes in a `.snapshot`, so no lock there can be in another's way.
             Action::Lock { lock, .. } if lock.exclusive && is_version(self.file) => Verdict::ReadOnly,
             _ if is_version(self.file) => Verdict::Granted,
-            Action::Test(lock) => return Box::pin(self.test(visit, caller, self.wait_key(visit, lock)?)).await,
-            Action::Lock { lock, blocks, boot } => {
-                Box::pin(self.lock(visit, caller, self.wait_key(visit, lock)?, boot, blocks)).await?
+            Action::Test(lock) => return Box::pin(self.test(attempt, caller, self.wait_key(attempt, lock)?)).await,
+            Action::Lock { lock, blocks, nsm_state } => {
+                Box::pin(self.lock(attempt, caller, self.wait_key(attempt, lock)?, nsm_state, blocks)).await?
             }
-            Action::Unlock(lock) => unlock(visit, caller, &self.wait_key(visit, lock)?).await?,
+            Action::Unlock(lock) => unlock(attempt, caller, &self.wait_key(attempt, lock)?).await?,
             Action::Cancel(lock) => {
                 // After a refusal the client unlocks, because the lock may have been granted.
-                let is_cancelled = visit.machine.locks.waits.cancel(&self.wait_key(visit, lock)?).await;
+                let is_cancelled = attempt.machine.locks.waits.cancel(&self.wait_key(attempt, lock)?).await;
                 if is_cancelled { Verdict::Granted } else { Verdict::Denied }
             }
         };
@@ -242,17 +254,22 @@ fn is_version(file: FileHandle) -> bool {
 
 impl Life {
     /// Frees the locks of a client that has restarted. Any node can do that.
-    pub(super) async fn note_reboot(&self, client: IpAddr, reboot: &Reboot) -> Result<()> {
-        if !self.offers_nfs3_to(client) {
+    ///
+    /// The notice needs a port that the client's requests may use. Otherwise any user of a machine
+    /// could free the locks of all others.
+    pub(super) async fn note_reboot(&self, client: SocketAddr, reboot: &Reboot) -> Result<()> {
+        if let Some(why) = self.refusal_of(client) {
+            tracing::debug!(%client, "ignoring the notice of a restart: {why}");
             return Ok(());
         }
-        self.free_locks(client, nfs3::lock_host(client, &reboot.host), reboot.boot).await
+        self.free_locks(client.ip(), nfs3::lock_host(client.ip(), &reboot.host), reboot.nsm_state).await
     }
 
-    /// Frees a host's locks from before a boot, or else all. A notice that comes late so spares the
-    /// locks that the host has taken since.
-    async fn free_locks(&self, client: IpAddr, host: NfsClient, boot: Option<u32>) -> Result<()> {
-        let is_outdated = |owner: &NfsOwner| owner.client == host && boot.is_none_or(|boot| Process::of(owner.owner).1 < boot);
+    /// Frees the locks that a host has taken before it got this NSM state, or else all. A late
+    /// notice therefore spares newer locks.
+    async fn free_locks(&self, client: IpAddr, host: NfsClient, nsm_state: Option<u32>) -> Result<()> {
+        let is_outdated =
+            |owner: &NfsOwner| owner.client == host && nsm_state.is_none_or(|nsm_state| Process::of(owner.owner).1 < nsm_state);
         for machine in self.machines.all().iter().filter(|machine| machine.address == client) {
             machine.locks.waits.cancel_all(is_outdated).await;
         }

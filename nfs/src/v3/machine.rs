@@ -2,7 +2,7 @@
 //! first request makes it, and its silence ends it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -30,6 +30,7 @@ pub(crate) struct Machine {
     pub(super) address: IpAddr,
     /// The address of this node that it uses.
     pub(crate) server: IpAddr,
+    pub(super) id: NfsClient,
     pub(super) since: Instant,
     in_table: OnceCell<(SessionId, ConnectionId)>,
     /// This node has let it go.
@@ -52,11 +53,12 @@ pub(crate) struct Machine {
 pub(crate) struct Machines(Mutex<BTreeMap<[IpAddr; 2], Arc<Machine>>>);
 
 impl Machine {
-    fn new(address: IpAddr, server: IpAddr) -> Result<Machine> {
+    fn new(address: IpAddr, server: IpAddr, id: NfsClient) -> Result<Machine> {
         let budget = budget::Client::at(address);
         Ok(Machine {
             address,
             server,
+            id,
             since: Instant::now(),
             in_table: OnceCell::new(),
             has_left: CancellationToken::new(),
@@ -70,10 +72,6 @@ impl Machine {
             _charged: budget.charge_session(false)?,
             budget,
         })
-    }
-
-    pub(super) fn id(&self) -> NfsClient {
-        lease::nfs3::machine(self.address, self.server)
     }
 
     fn user_in_table(&self) -> String {
@@ -91,7 +89,7 @@ impl Machine {
             id: self.session()?.get(),
             user: self.user_in_table(),
             address: self.address.to_string(),
-            client: self.id().to_bytes().to_vec(),
+            client: self.id.to_bytes().to_vec(),
             shares: self.shares.lock().iter().filter_map(name).collect(),
             dialect: "NFSv3".to_owned(),
             opens: self.opens.count() as u64,
@@ -109,21 +107,28 @@ impl Machines {
     pub(crate) fn with_connection(&self, connection: ConnectionId) -> Option<Arc<Machine>> {
         self.all().into_iter().find(|machine| machine.in_table.get().is_some_and(|(_, own)| *own == connection))
     }
+}
+
+impl Life {
+    /// The address of this node in the ids of a client. Behind address translation, the client
+    /// knows all nodes under one address, so its ids must not differ between them.
+    pub(super) fn address_known_as(&self, own: IpAddr) -> IpAddr {
+        if self.of_node.is_translated { Ipv4Addr::UNSPECIFIED.into() } else { own }
+    }
 
     /// The machine of a request. The budget for sessions limits their number.
-    pub(super) fn enter(&self, address: IpAddr, server: IpAddr) -> Result<Arc<Machine>> {
-        let mut machines = self.0.lock();
+    pub(super) fn machine_at(&self, address: IpAddr, server: IpAddr) -> Result<Arc<Machine>> {
+        let mut machines = self.machines.0.lock();
         if let Some(machine) = machines.get(&[address, server]) {
             *machine.last_request.lock() = Instant::now();
             return Ok(Arc::clone(machine));
         }
-        let machine = Arc::new(Machine::new(address, server)?);
+        let id = lease::nfs3::machine(address, self.address_known_as(server));
+        let machine = Arc::new(Machine::new(address, server, id)?);
         machines.insert([address, server], Arc::clone(&machine));
         Ok(machine)
     }
-}
 
-impl Life {
     pub(super) fn offers_nfs3_to(&self, client: IpAddr) -> bool {
         self.service.shares.iter().map(|slot| slot.config()).any(|share| share.nfs3 && share.exports_to(client))
     }
@@ -132,7 +137,7 @@ impl Life {
     /// the table refuses the changes of names that those nodes still have in hand.
     pub(super) async fn session_of(&self, machine: &Machine) -> Result<SessionId> {
         let start = async || {
-            let client = machine.id().guid();
+            let client = machine.id.guid();
             let user = machine.user_in_table();
             self.service.end_former_sessions(client, &user, None).await?;
             let connection = self.service.next_connection();

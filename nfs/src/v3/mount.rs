@@ -7,7 +7,7 @@ use files::{Audited, Caller, ShareSpec};
 
 use super::Undecodable;
 use super::attributes::encoded_handle;
-use super::serving::{Incoming, Task, Visit};
+use super::serving::{Attempt, Incoming, Task};
 use crate::entries::{self, name_of};
 use crate::handle::FileHandle;
 use crate::namespace::{self, Path};
@@ -96,12 +96,12 @@ impl Task for Wanted<'_> {
         self.below.is_empty()
     }
 
-    fn audited(&self, _: &Visit<'_>) -> Audited {
+    fn audited(&self, _: &Attempt<'_>) -> Audited {
         Audited { action: "connect", path: String::from_utf8_lossy(&self.below.join(&b'\\')).into_owned(), to: None }
     }
 
-    async fn run(&self, visit: &mut Visit<'_>, caller: &mut Caller<'_>) -> Result<FileHandle> {
-        let mut folder = visit.share.top_inode(caller).await?;
+    async fn run(&self, attempt: &mut Attempt<'_>, caller: &mut Caller<'_>) -> Result<FileHandle> {
+        let mut folder = attempt.share.top_inode(caller).await?;
         for name in self.below {
             folder = entries::look_up(caller, &folder, &name_of(name)?).await?;
             Status::NOTDIR.when(folder.file_type() != FileType::Folder)?;

@@ -18,7 +18,7 @@ use tokio::sync::OnceCell;
 use tokio_util::sync::CancellationToken;
 
 use super::machine::Machine;
-use super::serving::Visit;
+use super::serving::Attempt;
 use crate::credential::Credential;
 use crate::entries::stale;
 use crate::life::Life;
@@ -26,7 +26,7 @@ use crate::status::{Result, Status};
 
 /// How long the table keeps an open after its session. No node ever takes it over.
 const KEPT_WITHOUT_SESSION: Duration = Duration::from_secs(1);
-/// How often the node looks whether the last request has left an open that is due.
+/// How often the node checks whether a request still uses an open that it wants to close.
 const IN_USE_POLL: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,11 +49,11 @@ impl Use {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Opens(Mutex<BTreeMap<FileKey, Vec<Arc<Slot>>>>);
+pub(super) struct Opens(Mutex<BTreeMap<FileKey, Vec<Arc<TransientOpen>>>>);
 
 /// One open. Requests that come together share it, also while the first one still makes it.
 #[derive(Debug)]
-struct Slot {
+struct TransientOpen {
     share: u64,
     purpose: Use,
     /// Each user has an open of its own, because the audit log has one line for an open's writes.
@@ -61,6 +61,9 @@ struct Slot {
     open: OnceCell<Arc<Open>>,
     last_use: Mutex<Instant>,
     has_unsynced_writes: AtomicBool,
+    /// Held during a sync and the change of the verifier after its failure. Only one of two syncs
+    /// would get the error, and a COMMIT could then return the old verifier.
+    syncing: tokio::sync::Mutex<()>,
     /// No further request may use the open.
     retired: CancellationToken,
 }
@@ -68,7 +71,7 @@ struct Slot {
 /// An open for the time of one request.
 #[derive(Debug)]
 pub(super) struct InUse {
-    slot: Arc<Slot>,
+    transient: Arc<TransientOpen>,
     open: Arc<Open>,
 }
 
@@ -82,40 +85,41 @@ impl Deref for InUse {
 
 impl Drop for InUse {
     fn drop(&mut self) {
-        *self.slot.last_use.lock() = Instant::now();
+        *self.transient.last_use.lock() = Instant::now();
     }
 }
 
 impl InUse {
     /// Call it after a write that was not synced, even if that has failed.
     pub(super) fn note_unsynced_write(&self) {
-        self.slot.has_unsynced_writes.store(true, Ordering::SeqCst);
+        self.transient.has_unsynced_writes.store(true, Ordering::SeqCst);
     }
 
     /// Retires the open after an error that it would repeat.
     pub(super) fn checked<T>(&self, result: files::Result<T>) -> Result<T> {
         let result = result.map_err(stale);
         if matches!(result, Err(Status::BAD_STATEID | Status::IO | Status::STALE | Status::NOSPC)) {
-            self.slot.retired.cancel();
+            self.transient.retired.cancel();
         }
         result
     }
 
     pub(super) async fn commit(&self, life: &Life, caller: &mut Caller<'_>) -> Result<()> {
-        let had_writes = self.slot.has_unsynced_writes.swap(false, Ordering::SeqCst);
+        let _syncing = self.transient.syncing.lock().await;
+        let had_writes = self.transient.has_unsynced_writes.swap(false, Ordering::SeqCst);
         let synced = life.note_sync(&self.share, self.open.sync(caller).await);
-        self.slot.has_unsynced_writes.fetch_or(had_writes && synced.is_err(), Ordering::SeqCst);
+        self.transient.has_unsynced_writes.fetch_or(had_writes && synced.is_err(), Ordering::SeqCst);
         self.checked(synced)
     }
 }
 
-impl Slot {
+impl TransientOpen {
     fn is_usable(&self) -> bool {
         !self.retired.is_cancelled() && self.open.get().is_none_or(|open| open.share.is_current())
     }
 
     fn in_use(self: &Arc<Self>) -> Option<InUse> {
-        Some(InUse { open: Arc::clone(self.open.get()?), slot: Arc::clone(self) })
+        Some(InUse { open: Arc::clone(self.open.get()?), transient: Arc::clone(self) })
     }
 }
 
@@ -127,28 +131,28 @@ impl Opens {
     /// The file of an open. A writer's comes first, because its attributes can change without a log entry.
     pub(super) fn inode_in(&self, share: &Arc<Share>, file: &FileKey) -> Option<Inode> {
         let opens = self.0.lock();
-        let slots = opens.get(file)?.iter().filter(|slot| slot.is_usable());
-        let inodes = slots.filter_map(|slot| Some((slot.purpose, slot.open.get()?.inode_in(share)?)));
+        let of_file = opens.get(file)?.iter().filter(|transient| transient.is_usable());
+        let inodes = of_file.filter_map(|transient| Some((transient.purpose, transient.open.get()?.inode_in(share)?)));
         inodes.max_by_key(|(purpose, _)| *purpose == Use::Writing).map(|(_, inode)| inode)
     }
 
     /// All opens through which the machine may have written a file, also the retired ones.
     pub(super) fn writers_of(&self, file: &FileKey) -> Vec<InUse> {
         let opens = self.0.lock();
-        let writers = opens.get(file).into_iter().flatten().filter(|slot| slot.purpose == Use::Writing);
-        writers.filter_map(Slot::in_use).collect()
+        let writers = opens.get(file).into_iter().flatten().filter(|transient| transient.purpose == Use::Writing);
+        writers.filter_map(TransientOpen::in_use).collect()
     }
 
     /// Removes an open, unless a request uses it or it has writes to sync.
-    fn remove_if_unused(&self, file: &FileKey, slot: &Arc<Slot>) -> bool {
+    fn remove_if_unused(&self, file: &FileKey, transient: &Arc<TransientOpen>) -> bool {
         let mut opens = self.0.lock();
         // The list and the open's task have a reference each.
-        if Arc::strong_count(slot) > 2 || slot.has_unsynced_writes.load(Ordering::SeqCst) {
+        if Arc::strong_count(transient) > 2 || transient.has_unsynced_writes.load(Ordering::SeqCst) {
             return false;
         }
-        if let Some(slots) = opens.get_mut(file) {
-            slots.retain(|other| !Arc::ptr_eq(other, slot));
-            if slots.is_empty() {
+        if let Some(of_file) = opens.get_mut(file) {
+            of_file.retain(|other| !Arc::ptr_eq(other, transient));
+            if of_file.is_empty() {
                 opens.remove(file);
             }
         }
@@ -156,83 +160,94 @@ impl Opens {
     }
 
     fn with_id(&self, id: OpenId) -> Option<InUse> {
-        self.0.lock().values().flatten().find(|slot| slot.open.get().is_some_and(|open| open.id == id))?.in_use()
+        self.0.lock().values().flatten().find(|transient| transient.open.get().is_some_and(|open| open.id == id))?.in_use()
     }
 }
 
-impl Visit<'_> {
+impl Attempt<'_> {
     /// An open for one read or write. It checks the user's rights each time.
     pub(super) async fn open_for(&self, caller: &mut Caller<'_>, inode: &Inode, purpose: Use) -> Result<InUse> {
         inode.require_data_access(caller, purpose == Use::Writing).await.map_err(stale)?;
         let share = self.share.config().share.get();
-        let fits = |slot: &&Arc<Slot>| slot.share == share && slot.purpose == purpose && slot.user == self.call.credential;
-        let slot = {
-            let mut opens = self.machine.opens.0.lock();
-            let slots = opens.entry(inode.key()).or_default();
-            let known = slots.iter().filter(fits).find(|slot| slot.is_usable()).cloned();
-            known.unwrap_or_else(|| self.add_slot(slots, inode.key(), purpose, None))
+        let fits = |transient: &&Arc<TransientOpen>| {
+            transient.share == share && transient.purpose == purpose && transient.user == self.call.credential
         };
-        let open = slot.open.get_or_try_init(|| inode.open_transient(caller, purpose.request())).await;
+        let transient = {
+            let mut opens = self.machine.opens.0.lock();
+            let of_file = opens.entry(inode.key()).or_default();
+            let known = of_file.iter().filter(fits).find(|transient| transient.is_usable()).cloned();
+            known.unwrap_or_else(|| self.add_transient(of_file, inode.key(), purpose, None))
+        };
+        let open = transient.open.get_or_try_init(|| inode.open_transient(caller, purpose.request())).await;
         let open = Arc::clone(open.map_err(stale)?);
-        Ok(InUse { slot, open })
+        Ok(InUse { transient, open })
     }
 
     /// Keeps the open of a new file for the writes that follow.
     pub(super) fn keep_open(&self, file: &FileKey, open: Arc<Open>) -> InUse {
         let mut opens = self.machine.opens.0.lock();
-        let slot = self.add_slot(opens.entry(file.clone()).or_default(), file.clone(), Use::Writing, Some(Arc::clone(&open)));
-        InUse { slot, open }
+        let transient =
+            self.add_transient(opens.entry(file.clone()).or_default(), file.clone(), Use::Writing, Some(Arc::clone(&open)));
+        InUse { transient, open }
     }
 
-    fn add_slot(&self, slots: &mut Vec<Arc<Slot>>, file: FileKey, purpose: Use, open: Option<Arc<Open>>) -> Arc<Slot> {
-        let slot = Arc::new(Slot {
+    fn add_transient(
+        &self,
+        of_file: &mut Vec<Arc<TransientOpen>>,
+        file: FileKey,
+        purpose: Use,
+        open: Option<Arc<Open>>,
+    ) -> Arc<TransientOpen> {
+        let transient = Arc::new(TransientOpen {
             share: self.share.config().share.get(),
             purpose,
             user: Arc::clone(&self.call.credential),
             open: OnceCell::new_with(open),
             last_use: Instant::now().into(),
             has_unsynced_writes: false.into(),
+            syncing: tokio::sync::Mutex::default(),
             retired: self.machine.has_left.child_token(),
         });
-        slots.push(Arc::clone(&slot));
+        of_file.push(Arc::clone(&transient));
         let life = Arc::clone(&self.call.life);
         let machine = Arc::clone(self.machine);
-        let own = Arc::clone(&slot);
+        let own = Arc::clone(&transient);
         let close = async move { life.close_when_idle(&machine, file, own).await };
         self.machine.tasks.spawn(self.call.life.ended.clone().run_until_cancelled_owned(close));
-        slot
+        transient
     }
 }
 
 impl Life {
     /// Closes an open once it is idle. The node first syncs its writes, because no descriptor would
     /// remain that reports their loss.
-    async fn close_when_idle(&self, machine: &Arc<Machine>, file: FileKey, slot: Arc<Slot>) {
+    async fn close_when_idle(&self, machine: &Arc<Machine>, file: FileKey, transient: Arc<TransientOpen>) {
         let waiter = &mut SilentWaiter;
         let Some(session) = machine.session() else { return };
         let caller = &mut Caller { service: Arc::clone(&self.service), session, token: Arc::new(Token::anonymous()), waiter };
         loop {
-            let rest = TRANSIENT_OPEN_IDLE.saturating_sub(slot.last_use.lock().elapsed());
-            if !rest.is_zero() && !slot.retired.is_cancelled() {
-                slot.retired.run_until_cancelled(tokio::time::sleep(rest)).await;
+            let rest = TRANSIENT_OPEN_IDLE.saturating_sub(transient.last_use.lock().elapsed());
+            if !rest.is_zero() && !transient.retired.is_cancelled() {
+                transient.retired.run_until_cancelled(tokio::time::sleep(rest)).await;
                 continue;
             }
-            if let Some(open) = slot.open.get()
-                && slot.has_unsynced_writes.swap(false, Ordering::SeqCst)
+            if let Some(open) = transient.open.get()
+                && transient.has_unsynced_writes.swap(false, Ordering::SeqCst)
             {
+                let _syncing = transient.syncing.lock().await;
                 if let Err(error) = open.sync(caller).await {
                     tracing::warn!(%file, %error, "cannot sync the writes of an NFS 3 client; clients will send their writes again");
                     self.change_verifier(&open.share);
-                    slot.retired.cancel();
+                    transient.retired.cancel();
                 }
                 continue;
             }
-            if machine.opens.remove_if_unused(&file, &slot) {
+            if machine.opens.remove_if_unused(&file, &transient) {
                 break;
             }
             tokio::time::sleep(IN_USE_POLL).await;
         }
-        let Some(open) = Arc::into_inner(slot).and_then(|slot| slot.open.into_inner()) else { return };
+        let Some(open) = Arc::into_inner(transient).and_then(|transient| transient.open.into_inner()) else { return };
         let share = Arc::clone(&open.share);
         match open.close(caller).await {
             Ok(()) | Err(Error::Rejected(Rejection::NoSuchSession | Rejection::NoSuchOpen)) => {}
@@ -250,12 +265,12 @@ impl Life {
         let mut entries = Vec::new();
         for machine in self.machines.all() {
             let opens = machine.opens.0.lock();
-            let slots = opens.values().flatten().filter_map(|slot| Some((slot, slot.open.get()?)));
-            entries.extend(slots.filter(|(_, open)| open.id.get() > after).map(|(slot, open)| pb::OpenFileEntry {
+            let of_file = opens.values().flatten().filter_map(|transient| Some((transient, transient.open.get()?)));
+            entries.extend(of_file.filter(|(_, open)| open.id.get() > after).map(|(transient, open)| pb::OpenFileEntry {
                 id: open.id.get(),
-                user: self.name_of(&slot.user),
+                user: self.name_of(&transient.user),
                 path: format!("{}\\{}", open.share.listed_top(), open.path()),
-                access: slot.purpose.rights().bits(),
+                access: transient.purpose.rights().bits(),
                 address: machine.address.to_string(),
                 node: 0,
                 is_nfs: true,
@@ -271,7 +286,7 @@ impl Life {
             return ended.inspect_err(|error| tracing::warn!(%locks, %error, "cannot free the locks of an NFS 3 client")).ok()?;
         }
         let open = self.machines.all().iter().find_map(|machine| machine.opens.with_id(id))?;
-        open.slot.retired.cancel();
+        open.transient.retired.cancel();
         Some(open.path().to_string())
     }
 }

@@ -57,18 +57,24 @@ pub(super) trait Task: Sync {
         Record::None
     }
 
-    /// True if a user whom the share's keys keep out may send it. Root has to mount the share, and
-    /// a client has to give up its locks.
+    /// True if `allow` and `deny` do not apply to this request. Root has to mount the share, and a
+    /// client has to give up its locks.
     fn is_for_any_user(&self) -> bool;
 
-    /// The request for the audit log, if it is refused before the file service has named it.
-    fn audited(&self, visit: &Visit<'_>) -> Audited;
+    /// True if it only gives up the client's own locks. That works even if the share no longer
+    /// admits the client, because the locks would stay for ever.
+    fn only_releases(&self) -> bool {
+        false
+    }
 
-    fn run(&self, visit: &mut Visit<'_>, caller: &mut Caller<'_>) -> impl Future<Output = Result<Self::Output>> + Send;
+    /// The request for the audit log, if it is refused before the file service has named it.
+    fn audited(&self, attempt: &Attempt<'_>) -> Audited;
+
+    fn run(&self, attempt: &mut Attempt<'_>, caller: &mut Caller<'_>) -> impl Future<Output = Result<Self::Output>> + Send;
 }
 
 /// One try of a request.
-pub(super) struct Visit<'a> {
+pub(super) struct Attempt<'a> {
     pub(super) call: &'a Incoming,
     pub(super) machine: &'a Arc<Machine>,
     pub(super) share: Arc<Share>,
@@ -78,7 +84,7 @@ pub(super) struct Visit<'a> {
 
 /// The file service's view of one try.
 #[derive(Debug)]
-struct Progress {
+struct AttemptWaiter {
     peer: Arc<Peer>,
     machine: Arc<Machine>,
     cancel: CancellationToken,
@@ -89,7 +95,7 @@ struct Progress {
     no_room: Option<NoRoom>,
 }
 
-impl Waiter for Progress {
+impl Waiter for AttemptWaiter {
     fn may_reuse_lookups(&self) -> bool {
         true
     }
@@ -143,7 +149,7 @@ impl Incoming {
     }
 
     /// Fails unless a share serves this client with NFS 3 now.
-    pub(super) fn check_share(&self, share: &ShareSpec) -> Result<()> {
+    fn check_share(&self, share: &ShareSpec) -> Result<()> {
         let is_admitted = self.life.admits(share, self.peer.client) && share.nfs_security == NfsSecurity::Sys;
         if is_admitted && share.nfs3 {
             return Ok(());
@@ -156,9 +162,12 @@ impl Incoming {
     }
 
     /// The machine of a request on a share. A refused sender gets none, and so costs no memory.
-    pub(super) fn machine_for(&self, share: u64) -> Result<Arc<Machine>> {
-        self.check_share(&self.life.service.shares.with_id(share).ok_or(Status::STALE)?.config())?;
-        self.life.machines.enter(self.peer.client.ip(), self.peer.server)
+    pub(super) fn machine_for(&self, task: &impl Task) -> Result<Arc<Machine>> {
+        let share = self.life.service.shares.with_id(task.share()?).ok_or(Status::STALE)?;
+        if !task.only_releases() {
+            self.check_share(&share.config())?;
+        }
+        self.life.machine_at(self.peer.client.ip(), self.peer.server)
     }
 
     /// Carries a request out. DELAY means that the client has to try later.
@@ -192,7 +201,7 @@ impl Incoming {
     async fn try_until<T: Task>(&self, task: &T, cancel: &CancellationToken, last: &mut Option<Arc<Machine>>) -> Result<T::Output> {
         let mut pause = PAUSE_MIN;
         loop {
-            let machine = last.insert(self.machine_for(task.share()?)?);
+            let machine = last.insert(self.machine_for(task)?);
             match self.try_once(task, machine, cancel).await {
                 // An operator has ended the session. The next try starts another.
                 Err(Status::BADSESSION) => self.life.detach_machine(machine).await,
@@ -216,7 +225,7 @@ impl Incoming {
         machine.shares.lock().insert(id);
         let request = self.request();
         let key = RequestKey { client: request.client.guid(), hash: request.hash, slot: request.hash, session: Some(session) };
-        let mut progress = Progress {
+        let mut waiter = AttemptWaiter {
             peer: Arc::clone(&self.peer),
             machine: Arc::clone(machine),
             cancel: cancel.clone(),
@@ -227,23 +236,23 @@ impl Incoming {
             no_room: None,
         };
         let is_admitted = task.is_for_any_user() || share.config().lists_admit(&token);
-        let mut visit = Visit { call: self, machine, share, found: Vec::new() };
-        let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut progress };
-        let done = if is_admitted { task.run(&mut visit, caller).await } else { Err(Status::ACCESS) };
+        let mut attempt = Attempt { call: self, machine, share, found: Vec::new() };
+        let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
+        let done = if is_admitted { task.run(&mut attempt, caller).await } else { Err(Status::ACCESS) };
         let done = done.map_err(|status| match status {
-            _ if self.life.is_of_fence(&visit.share, status) => Status::DELAY,
+            _ if self.life.is_of_fence(&attempt.share, status) => Status::DELAY,
             Status::SHARE_DENIED => Status::ACCESS,
-            status => status.with_cause(progress.no_room),
+            status => status.with_cause(waiter.no_room),
         });
         let status = done.as_ref().err().copied().unwrap_or(Status::OK);
         if status != Status::DELAY {
-            self.sender().log_request(&visit.share.config(), progress.audited, status, || task.audited(&visit));
+            self.sender().log_request(&attempt.share.config(), waiter.audited, status, || task.audited(&attempt));
         }
         done
     }
 }
 
-impl Visit<'_> {
+impl Attempt<'_> {
     pub(super) fn key_of(&self, handle: FileHandle) -> Result<FileKey> {
         Status::XDEV.when(handle.share() != Some(self.share.config().share.get()))?;
         Ok(FileKey { volume: self.share.config().volume, file: handle.file().ok_or(Status::BADHANDLE)?, stream: None })

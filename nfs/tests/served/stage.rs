@@ -156,7 +156,8 @@ impl Stage {
             let listen = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("a free port");
             let (cluster, names, users) = ("test".to_owned(), ServerNames::new("tenure"), Users::default());
             let config = nfs::Config { listen, lease_time, privileged_port: false, cluster, names, users };
-            match NfsServer::start_with_domain(self.domain.clone(), config, service.clone(), Arc::clone(&pool)) {
+            let of_node = nfs::NodeSettings { domain: self.domain.clone(), is_translated: false };
+            match NfsServer::start_on_node(of_node, config, service.clone(), Arc::clone(&pool)) {
                 // Another test has taken the port meanwhile.
                 Err(error) if error.kind() == ErrorKind::AddrInUse => {}
                 started => return (Server { _nfs: started.expect("the server starts"), service: present }, listen),

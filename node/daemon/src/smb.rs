@@ -129,12 +129,13 @@ pub(super) async fn start(
     let domain = front.domain.clone();
     let started = SmbServer::start_on_node(front, options, served, cluster).await;
     let started = started.map_err(|error| Failure::Refused(error.to_string()))?;
-    let Nfs { listen, is_on_demand, lease_time, privileged_port } = config.nfs.unwrap_or(on_demand);
+    let Nfs { listen, is_on_demand, lease_time, privileged_port, is_translated } = config.nfs.unwrap_or(on_demand);
+    let of_node = nfs::NodeSettings { domain, is_translated };
     let of_nfs = nfs::Config { listen, lease_time, privileged_port, cluster: config.cluster.clone(), names, users };
     let nfs = if is_on_demand {
-        nfs::NfsServer::start_on_demand(domain, of_nfs, started.service(), pool)
+        nfs::NfsServer::start_on_demand(of_node, of_nfs, started.service(), pool)
     } else {
-        let listening = nfs::NfsServer::start_with_domain(domain, of_nfs, started.service(), pool);
+        let listening = nfs::NfsServer::start_on_node(of_node, of_nfs, started.service(), pool);
         listening.map_err(|error| Failure::Refused(format!("cannot listen on {listen} for NFS: {error}")))?
     };
     let clients = super::clients::Clients { smb: started.clients(), nfs: nfs.clients() };

@@ -18,7 +18,7 @@ const UNSTABLE: u32 = 0;
 
 impl Reply<'_, '_, '_> {
     async fn regular(&mut self, file: FileHandle) -> Result<Inode> {
-        regular(self.visit.inode(self.caller, file).await?)
+        regular(self.attempt.inode(self.caller, file).await?)
     }
 
     pub(super) async fn read(&mut self, file: FileHandle, offset: u64, count: u32) -> Result<()> {
@@ -40,14 +40,16 @@ impl Reply<'_, '_, '_> {
             let open = inode.without_open(self.caller, AccessMask::READ_DATA | AccessMask::EXECUTE).await.map_err(stale)?;
             open.read(self.caller, offset, count, buffer).await.map_err(stale)?
         } else {
-            let open = self.visit.open_for(self.caller, &inode, Use::Reading).await?;
+            let open = self.attempt.open_for(self.caller, &inode, Use::Reading).await?;
             open.checked(open.read(self.caller, offset, count, buffer).await)?
         };
         inode.forget_lookup();
         let file = self.attributes(&inode).await?;
         let mut head = Vec::new();
         attributes::encode_optional(&mut head, self.share(), Some(&file));
-        head.count(read).flag(offset + read as u64 >= file.stat.size).count(read);
+        // The file may have grown since the read. Linux takes no data without an end for an error.
+        let has_ended = read < count || offset + read as u64 >= file.stat.size;
+        head.count(read).flag(has_ended).count(read);
         self.out = reply;
         self.out[head_at..data_at].copy_from_slice(&head);
         self.out.fixed(&[]);
@@ -58,8 +60,8 @@ impl Reply<'_, '_, '_> {
         let inode = self.regular(file).await?;
         let count = data.len();
         Status::FBIG.when(offset.saturating_add(count as u64) > FILE_BYTES_MAX)?;
-        let open = self.visit.open_for(self.caller, &inode, Use::Writing).await?;
-        let life = &self.visit.call.life;
+        let open = self.attempt.open_for(self.caller, &inode, Use::Writing).await?;
+        let life = &self.attempt.call.life;
         let is_synced = is_stable || open.share.config().continuously_available;
         let verifier = life.verifier(&open.share);
         let written = open.write(self.caller, WriteAt::Offset(offset), data, is_synced).await;
@@ -67,16 +69,16 @@ impl Reply<'_, '_, '_> {
             open.note_unsynced_write();
         }
         open.checked(life.note_sync(&open.share, written))?;
-        self.tell_change(&open.inode_in(&self.visit.share).unwrap_or(inode)).await;
+        self.append_wcc_data(&open.inode_in(&self.attempt.share).unwrap_or(inode)).await;
         self.out.u32(word(count)).u32(if is_synced { FILE_SYNC } else { UNSTABLE }).u64(verifier);
         Ok(())
     }
 
     pub(super) async fn commit(&mut self, file: FileHandle) -> Result<()> {
         let inode = self.regular(file).await?;
-        let life = &self.visit.call.life;
+        let life = &self.attempt.call.life;
         // Only the descriptor of a write may know that the write has failed.
-        let writers = self.visit.machine.opens.writers_of(&inode.key());
+        let writers = self.attempt.machine.opens.writers_of(&inode.key());
         let mut synced = Ok(());
         for open in &writers {
             synced = synced.and(open.commit(life, self.caller).await);
@@ -87,18 +89,18 @@ impl Reply<'_, '_, '_> {
         }
         synced?;
         let verifier = life.verifier(&inode.share);
-        self.tell_change(&inode).await;
+        self.append_wcc_data(&inode).await;
         self.out.u64(verifier);
         Ok(())
     }
 
     pub(super) async fn set_attributes(&mut self, file: FileHandle, settings: Settings, guard: Option<[u32; 2]>) -> Result<()> {
-        let mut inode = self.visit.inode(self.caller, file).await?;
+        let mut inode = self.attempt.inode(self.caller, file).await?;
         if let Some(changed) = guard {
             Status::NOT_SYNC.when(time_of(self.newest_attributes(&mut inode).await?.stat.changed) != changed)?;
         }
         self.apply(&mut inode, settings).await?;
-        self.tell_change(&inode).await;
+        self.append_wcc_data(&inode).await;
         Ok(())
     }
 
@@ -106,9 +108,9 @@ impl Reply<'_, '_, '_> {
         let Settings { size, mut others } = settings;
         if let Some(size) = size {
             Status::FBIG.when(size > FILE_BYTES_MAX)?;
-            let open = self.visit.open_for(self.caller, &regular(inode.clone())?, Use::Writing).await?;
+            let open = self.attempt.open_for(self.caller, &regular(inode.clone())?, Use::Writing).await?;
             // The node syncs a new size, and that sync can meet the error of an earlier write.
-            let resized = self.visit.call.life.note_sync(&open.share, open.set_end(self.caller, size).await);
+            let resized = self.attempt.call.life.note_sync(&open.share, open.set_end(self.caller, size).await);
             open.checked(resized)?;
             inode.forget_lookup();
             // The host has set that time, and the right to write is enough for it.

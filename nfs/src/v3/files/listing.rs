@@ -14,7 +14,7 @@ use crate::status::{Result, Status};
 use crate::v3::attributes::encoded_handle;
 use crate::xdr::Writer;
 
-/// The cookies of `.` and `..`. Unlike those of NFS 4, clients expect both in the listing.
+/// NFS 3 clients expect `.` and `..` in a listing. These are their cookies.
 const DOT: u64 = 1;
 const DOT_DOT: u64 = 2;
 
@@ -30,7 +30,7 @@ struct Room {
 
 impl Reply<'_, '_, '_> {
     pub(super) async fn list(&mut self, handle: FileHandle, cookie: u64, bytes_max: u32, is_plus: bool) -> Result<()> {
-        let folder = self.visit.folder(self.caller, handle).await?;
+        let folder = self.attempt.folder(self.caller, handle).await?;
         let rights = folder.rights(self.caller).await.map_err(stale)?;
         Status::ACCESS.when(!rights.contains(AccessMask::READ_DATA))?;
         // A handle or an attribute would give more than the names of a folder that the user may not traverse.
@@ -38,7 +38,7 @@ impl Reply<'_, '_, '_> {
         let bytes_max = bytes_max.min(DATA_BYTES_MAX) as usize;
         let end = (self.out.len() + bytes_max).saturating_sub(TAIL_BYTES);
         let of_folder = self.attributes(&folder).await?;
-        self.tell(Some(&of_folder));
+        self.append_attributes(Some(&of_folder));
         let room = Room { first: self.out.u64(0).len(), end, is_plus };
         Status::TOOSMALL.when(room.first > end)?;
         let is_complete = self.add_dots(&folder, cookie, room, may_traverse).await? && {
@@ -63,12 +63,12 @@ impl Reply<'_, '_, '_> {
 
     /// False if the page is full.
     async fn add_names(&mut self, folder: &Inode, mut page: Page, room: Room, with_details: bool) -> Result<bool> {
-        let life = &self.visit.call.life;
+        let life = &self.attempt.call.life;
         loop {
-            let names = life.names_in(self.caller, folder, page, self.visit.machine.since).await?;
+            let names = life.names_in(self.caller, folder, page, self.attempt.machine.since).await?;
             for batch in names.entries.chunks(BATCH) {
                 let mut entries = look_at(self.caller, folder, batch, with_details).await?;
-                if with_details && life.recall_listed(self.visit.machine.id(), folder, &entries).await? {
+                if with_details && life.recall_listed(self.attempt.machine.id, folder, &entries).await? {
                     entries = look_at(self.caller, folder, batch, with_details).await?;
                 }
                 for ((cookie, name), entry) in batch.iter().zip(entries) {
@@ -90,7 +90,7 @@ impl Reply<'_, '_, '_> {
         let before = self.out.len();
         self.out.flag(true).u64(index_number(id)).bytes(name).u64(cookie);
         if room.is_plus {
-            self.tell(details.as_ref().map(|entry| &entry.file));
+            self.append_attributes(details.as_ref().map(|entry| &entry.file));
             match details.and_then(|entry| encoded_handle(entry.handle).ok()) {
                 Some(handle) => self.out.flag(true).bytes(&handle),
                 None => self.out.flag(false),

@@ -26,23 +26,23 @@ fn new_name(name: &[u8]) -> Result<Name> {
 impl Reply<'_, '_, '_> {
     /// A folder in which the request changes a name.
     async fn changed_folder(&mut self, folder: FileHandle) -> Result<Inode> {
-        let folder = self.visit.folder(self.caller, folder).await?;
+        let folder = self.attempt.folder(self.caller, folder).await?;
         Status::ROFS.when(folder.version_id().is_some())?;
         Ok(folder)
     }
 
     /// Appends the results of all procedures that make an entry.
-    async fn tell_made(&mut self, made: &Inode, folder: &Inode) -> Result<()> {
+    async fn append_made(&mut self, made: &Inode, folder: &Inode) -> Result<()> {
         self.out.flag(true).bytes(&encoded_handle(FileHandle::of(made))?);
-        self.tell_changed(made).await;
-        self.tell_change(folder).await;
+        self.append_fresh_attributes(made).await;
+        self.append_wcc_data(folder).await;
         Ok(())
     }
 
     /// The mark by which a repeat knows the file of its first try. Another client or user may choose
     /// the same verifier, so the mark depends on both.
     fn mark_for(&self, how: Creation) -> [u8; 16] {
-        let call = self.visit.call;
+        let call = self.attempt.call;
         let verifier = if let Creation::Exclusive(verifier) = how { verifier } else { call.hash };
         let sender = [&call.request().client.to_bytes()[..], &call.credential.claimed_uid().to_be_bytes()].concat();
         xxh3_128_with_seed(&sender, verifier).to_be_bytes()
@@ -56,7 +56,7 @@ impl Reply<'_, '_, '_> {
             Creation::Unchecked(settings) | Creation::Guarded(settings) => settings,
             Creation::Exclusive(_) => {
                 // With Windows permissions, a mode would replace the inherited ACL for good.
-                let mode = (self.visit.share.config().permissions == Some(Permissions::Unix)).then_some(PRIVATE_MODE);
+                let mode = (self.attempt.share.config().permissions == Some(Permissions::Unix)).then_some(PRIVATE_MODE);
                 Settings { size: None, others: NewAttributes { mode, ..NewAttributes::default() } }
             }
         };
@@ -79,11 +79,11 @@ impl Reply<'_, '_, '_> {
             }
             created => created?.open,
         };
-        let open = self.visit.keep_open(&open.key.clone(), open);
-        let mut made = open.inode_in(&self.visit.share).ok_or(Status::DELAY)?;
+        let open = self.attempt.keep_open(&open.key.clone(), open);
+        let mut made = open.inode_in(&self.attempt.share).ok_or(Status::DELAY)?;
         let size = settings.size.filter(|size| *size > 0);
         self.apply(&mut made, Settings { size, others: NewAttributes { mode: None, ..settings.others } }).await?;
-        self.tell_made(&made, &folder).await
+        self.append_made(&made, &folder).await
     }
 
     /// An unchecked creation changes only the size of a file that was there, as open(2) does.
@@ -92,7 +92,7 @@ impl Reply<'_, '_, '_> {
             let mut found = found.record(self.caller).await?;
             self.apply(&mut found, Settings { size, ..Settings::default() }).await?;
             found.recall_cached_writes(self.caller).await?;
-            self.tell_made(&found, folder).await
+            self.append_made(&found, folder).await
         };
         // The file may have lost its name meanwhile, and the next try makes a new one.
         taken.await.map_err(|status| if matches!(status, Status::NOENT | Status::STALE) { Status::DELAY } else { status })
@@ -110,26 +110,26 @@ impl Reply<'_, '_, '_> {
         let name = new_name(name)?;
         let entry = NewEntry { kind, target };
         entry.check()?;
-        let request = self.visit.call.request();
+        let request = self.attempt.call.request();
         let change = Change { repeated: self.caller.service.change_for(request).await?.map(|_| request) };
         // The client has applied its umask already.
         let initial_mode = folder.mode_for_new(self.caller, entry.file_type(), settings.others.mode, 0).await?;
         let made = change.make(self.caller, &folder, name, entry, initial_mode).await?;
         made.set(self.caller, NewAttributes { mode: entry.later_mode(initial_mode), ..settings.others }).await?;
-        self.tell_made(&made, &folder).await
+        self.append_made(&made, &folder).await
     }
 
     /// Lets the request take the outcome of a first try. Its hash covers the XID, so an equal
     /// request in the table can only be that.
     async fn claim_outcome(&mut self) -> Result<Change> {
-        self.caller.service.claim_request(self.visit.call.hash).await?;
+        self.caller.service.claim_request(self.attempt.call.hash).await?;
         Ok(Change::default())
     }
 
     pub(super) async fn remove(&mut self, folder: FileHandle, name: &[u8], kind: Kind) -> Result<()> {
         let folder = self.changed_folder(folder).await?;
         self.claim_outcome().await?.remove(self.caller, &folder, &name_of(name)?, Some(kind)).await?;
-        self.tell_change(&folder).await;
+        self.append_wcc_data(&folder).await;
         Ok(())
     }
 
@@ -138,21 +138,21 @@ impl Reply<'_, '_, '_> {
         let target = if to == from { source.clone() } else { self.changed_folder(to).await? };
         self.claim_outcome().await?.rename(self.caller, &source, &name_of(old)?, &target, &name_of(new)?).await?;
         let first = self.out.len();
-        self.tell_change(&source).await;
+        self.append_wcc_data(&source).await;
         if to == from {
             self.out.extend_from_within(first..);
         } else {
-            self.tell_change(&target).await;
+            self.append_wcc_data(&target).await;
         }
         Ok(())
     }
 
     pub(super) async fn link(&mut self, file: FileHandle, folder: FileHandle, name: &[u8]) -> Result<()> {
-        let file = self.visit.inode(self.caller, file).await?;
+        let file = self.attempt.inode(self.caller, file).await?;
         let folder = self.changed_folder(folder).await?;
         self.claim_outcome().await?.link(self.caller, &file, &folder, new_name(name)?).await?;
-        self.tell_changed(&file).await;
-        self.tell_change(&folder).await;
+        self.append_fresh_attributes(&file).await;
+        self.append_wcc_data(&folder).await;
         Ok(())
     }
 }

@@ -19,7 +19,7 @@ const PROPERTIES: u32 = 0x1b;
 
 impl Reply<'_, '_, '_> {
     pub(super) async fn get_attributes(&mut self, file: FileHandle) -> Result<()> {
-        let mut inode = self.visit.inode(self.caller, file).await?;
+        let mut inode = self.attempt.inode(self.caller, file).await?;
         let file = self.newest_attributes(&mut inode).await?;
         let share = self.share();
         attributes::encode(&mut self.out, share, &file);
@@ -28,14 +28,14 @@ impl Reply<'_, '_, '_> {
 
     /// The folder above one. The top of a share is its own parent, so no client leaves the share.
     pub(super) async fn parent_of(&mut self, folder: &Inode) -> Result<Inode> {
-        match folder.parent_in(self.caller, &self.visit.share).await? {
+        match folder.parent_in(self.caller, &self.attempt.share).await? {
             Some(parent) => Ok(parent.record(self.caller).await?),
             None => Ok(folder.clone()),
         }
     }
 
     pub(super) async fn look_up(&mut self, folder: FileHandle, name: &[u8]) -> Result<()> {
-        let folder = self.visit.folder(self.caller, folder).await?;
+        let folder = self.attempt.folder(self.caller, folder).await?;
         let mut found = match name {
             b"." => folder.require(self.caller, AccessMask::EXECUTE).await.map(|()| folder.clone())?,
             b".." => self.parent_of(&folder).await?,
@@ -47,41 +47,41 @@ impl Reply<'_, '_, '_> {
             .newest_attributes(&mut found)
             .await
             .map_err(|status| if status == Status::STALE { Status::DELAY } else { status })?;
-        self.tell(Some(&file));
+        self.append_attributes(Some(&file));
         let of_folder = self.attributes(&folder).await?;
-        self.tell(Some(&of_folder));
+        self.append_attributes(Some(&of_folder));
         Ok(())
     }
 
     pub(super) async fn access(&mut self, file: FileHandle, asked: u32) -> Result<()> {
-        let mut inode = self.visit.inode(self.caller, file).await?;
+        let mut inode = self.attempt.inode(self.caller, file).await?;
         let file = self.newest_attributes(&mut inode).await?;
         let rights = inode.rights(self.caller).await.map_err(stale)?;
-        self.tell(Some(&file));
+        self.append_attributes(Some(&file));
         self.out.u32(asked & access::meaningful(file.file_type == FileType::Folder) & access::allowed_by(rights));
         Ok(())
     }
 
     pub(super) async fn read_link(&mut self, link: FileHandle) -> Result<()> {
-        let link = self.visit.inode(self.caller, link).await?;
+        let link = self.attempt.inode(self.caller, link).await?;
         let target = link.target().ok_or(Status::INVAL)?;
         link.require(self.caller, AccessMask::READ_ATTRIBUTES).await?;
         let file = self.attributes(&link).await?;
-        self.tell(Some(&file));
+        self.append_attributes(Some(&file));
         self.out.bytes(target);
         Ok(())
     }
 
     /// Appends the attributes with which the replies about a file system begin.
-    async fn tell_found(&mut self, file: FileHandle) -> Result<Inode> {
-        let inode = self.visit.inode(self.caller, file).await?;
+    async fn append_attributes_of(&mut self, file: FileHandle) -> Result<Inode> {
+        let inode = self.attempt.inode(self.caller, file).await?;
         let file = self.attributes(&inode).await?;
-        self.tell(Some(&file));
+        self.append_attributes(Some(&file));
         Ok(inode)
     }
 
     pub(super) async fn space(&mut self, file: FileHandle) -> Result<()> {
-        let inode = self.tell_found(file).await?;
+        let inode = self.append_attributes_of(file).await?;
         let space = inode.space(self.caller).await?;
         let [available, free, all] = inode.inode_counts(self.caller).await?;
         for units in [space.total_units, space.free_units, space.available_units] {
@@ -93,7 +93,7 @@ impl Reply<'_, '_, '_> {
     }
 
     pub(super) async fn limits(&mut self, file: FileHandle) -> Result<()> {
-        self.tell_found(file).await?;
+        self.append_attributes_of(file).await?;
         // The largest size, the preferred size and its unit, first of READ and then of WRITE.
         for _ in 0..2 {
             self.out.u32(DATA_BYTES_MAX).u32(DATA_BYTES_MAX).u32(BLOCK_BYTES);
@@ -104,7 +104,7 @@ impl Reply<'_, '_, '_> {
     }
 
     pub(super) async fn path_limits(&mut self, file: FileHandle) -> Result<()> {
-        self.tell_found(file).await?;
+        self.append_attributes_of(file).await?;
         // Long names are refused, chown is restricted, and names are exact.
         self.out.u32(LINKS_MAX).u32(NAME_BYTES_MAX).flag(true).flag(true).flag(false).flag(true);
         Ok(())

@@ -13,9 +13,9 @@ const LOCK: u32 = 2;
 const CANCEL: u32 = 3;
 const UNLOCK: u32 = 4;
 pub(super) const GRANTED: u32 = 5;
-/// Each of the procedures above has a twin this much further on, whose result comes as a call of
-/// the client. That call is this much further on again.
-const TO_MESSAGE: u32 = 5;
+/// Procedure N + 5 is the asynchronous form of N. The node sends its result by calling the client's
+/// procedure N + 10.
+const MSG_OFFSET: u32 = 5;
 const SHARE: u32 = 20;
 const UNSHARE: u32 = 21;
 const UNMONITORED_LOCK: u32 = 22;
@@ -41,11 +41,11 @@ pub(crate) struct Request {
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Action {
     Test(RangeLock),
-    /// `boot` is the client's NSM state number.
+    /// `nsm_state` is the client's NSM state number.
     Lock {
         lock: RangeLock,
         blocks: bool,
-        boot: u32,
+        nsm_state: u32,
     },
     Cancel(RangeLock),
     Unlock(RangeLock),
@@ -71,9 +71,9 @@ fn range(from: &mut Reader) -> Result<ByteRange> {
 
 impl Request {
     pub(in crate::v3) fn decode(procedure: u32, from: &mut Reader) -> std::result::Result<Request, Undecodable> {
-        let is_message = (TEST + TO_MESSAGE..=UNLOCK + TO_MESSAGE).contains(&procedure);
-        let result_procedure = is_message.then_some(procedure + TO_MESSAGE);
-        let procedure = if is_message { procedure - TO_MESSAGE } else { procedure };
+        let is_message = (TEST + MSG_OFFSET..=UNLOCK + MSG_OFFSET).contains(&procedure);
+        let result_procedure = is_message.then_some(procedure + MSG_OFFSET);
+        let procedure = if is_message { procedure - MSG_OFFSET } else { procedure };
         if ![TEST, LOCK, CANCEL, UNLOCK, SHARE, UNSHARE, UNMONITORED_LOCK].contains(&procedure) {
             return Err(Undecodable::Procedure);
         }
@@ -98,7 +98,7 @@ impl Request {
             _ => {
                 // The table has kept the locks, so a reclaim is an ordinary request.
                 let _reclaims = from.flag()?;
-                Action::Lock { lock, blocks: blocks && procedure == LOCK, boot: from.u32()? }
+                Action::Lock { lock, blocks: blocks && procedure == LOCK, nsm_state: from.u32()? }
             }
         };
         Ok(Request { cookie, host, file, owner_handle, svid, action, result_procedure, as_sent })
@@ -121,15 +121,15 @@ impl Request {
 pub(crate) struct Reboot {
     pub(super) host: Bytes,
     /// The client's new NSM state number. None for a client that has no NSM.
-    pub(super) boot: Option<u32>,
+    pub(super) nsm_state: Option<u32>,
 }
 
 impl Reboot {
     pub(in crate::v3) fn decode_notify(from: &mut Reader) -> Result<Reboot> {
-        Ok(Reboot { host: object(from)?, boot: Some(from.u32()?) })
+        Ok(Reboot { host: object(from)?, nsm_state: Some(from.u32()?) })
     }
 
     pub(in crate::v3) fn decode_free_all(from: &mut Reader) -> Result<Reboot> {
-        Ok(Reboot { boot: None, ..Reboot::decode_notify(from)? })
+        Ok(Reboot { nsm_state: None, ..Reboot::decode_notify(from)? })
     }
 }

@@ -10,9 +10,8 @@ use std::time::Duration;
 use files::budget::Kept;
 use files::posix::Inode;
 use files::{Caller, Origin, Waiter};
-use identity::Token;
 use lease::nfs3::Process;
-use lease::{ByteRange, FileKey, NfsClient, NfsOwner, RangeLock, SessionId};
+use lease::{ByteRange, FileKey, NfsClient, NfsOwner, RangeLock};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -20,9 +19,9 @@ use tokio_util::sync::CancellationToken;
 use super::Verdict;
 use super::decode::{GRANTED, Request};
 use crate::life::Life;
-use crate::v3::callback::call_lock_manager;
+use crate::v3::callback::LockManager;
 use crate::v3::machine::Machine;
-use crate::v3::serving::Visit;
+use crate::v3::serving::Attempt;
 
 /// How long a granted lock waits for a client that the node cannot call. Linux asks again sooner.
 const CLAIMED_WITHIN: Duration = Duration::from_secs(75);
@@ -67,7 +66,8 @@ struct Wait {
     stage: watch::Sender<Stage>,
     /// Takes the request out of the table's queue.
     cancel: CancellationToken,
-    /// The process has locked or unlocked these bytes since the grant, so they are its own matter.
+    /// The process has locked or unlocked these bytes since the grant. The node must not announce
+    /// or free them.
     settled: CancellationToken,
 }
 
@@ -143,9 +143,9 @@ struct Waiting {
 impl Request {
     /// Begins to wait for a lock, unless the node does so already. A client without room in its
     /// budget gets the lock by asking again.
-    pub(super) fn wait(&self, visit: &Visit<'_>, caller: &Caller<'_>, inode: Inode, key: WaitKey, owner: NfsOwner) {
-        let machine = Arc::clone(visit.machine);
-        let mut waits = visit.machine.locks.waits.0.lock();
+    pub(super) fn wait(&self, attempt: &Attempt<'_>, caller: &Caller<'_>, inode: Inode, key: WaitKey, owner: NfsOwner) {
+        let machine = Arc::clone(attempt.machine);
+        let mut waits = attempt.machine.locks.waits.0.lock();
         if waits.get(&key).is_some_and(|wait| *wait.stage.borrow() != Stage::Ended && !wait.settled.is_cancelled()) {
             return;
         }
@@ -154,16 +154,17 @@ impl Request {
             return;
         }
         let cancel = machine.has_left.child_token();
-        let queued = Queued { origin: visit.call.peer.origin.clone(), cancel: cancel.clone() };
+        let mut queued = Queued { origin: attempt.call.peer.origin.clone(), cancel: cancel.clone() };
         let wait = Arc::new(Wait { owner, stage: watch::Sender::new(Stage::Queued), cancel, settled: CancellationToken::new() });
         waits.insert(key.clone(), Arc::clone(&wait));
         let granted = self.granted_arguments(key.exclusive);
-        let waiting = Waiting { life: Arc::clone(&visit.call.life), machine, key, wait, granted };
+        let waiting = Waiting { life: Arc::clone(&attempt.call.life), machine, key, wait, granted };
         let session = caller.session;
-        let user = Arc::clone(&caller.token);
-        visit.machine.tasks.spawn(visit.call.life.ended.clone().run_until_cancelled_owned(async move {
-            if waiting.queue(session, user, queued, inode).await {
-                waiting.hand_over().await;
+        let token = Arc::clone(&caller.token);
+        attempt.machine.tasks.spawn(attempt.call.life.ended.clone().run_until_cancelled_owned(async move {
+            let caller = &mut Caller { service: Arc::clone(&waiting.life.service), session, token, waiter: &mut queued };
+            if waiting.queue(caller, &inode).await {
+                waiting.hand_over(caller, &inode).await;
             }
             drop(charged);
         }));
@@ -172,8 +173,7 @@ impl Request {
 
 impl Waiting {
     /// True once the table has granted the lock.
-    async fn queue(&self, session: SessionId, token: Arc<Token>, mut waiter: Queued, inode: Inode) -> bool {
-        let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
+    async fn queue(&self, caller: &mut Caller<'_>, inode: &Inode) -> bool {
         let locked = inode.ask_for_lock(caller, (self.wait.owner, self.key.lock()), true).await;
         if let Err(error) = locked {
             tracing::debug!(client = %self.machine.address, %error, "the wait for an NLM lock has ended; the client may ask again");
@@ -183,26 +183,37 @@ impl Waiting {
     }
 
     /// Tells the client of its lock, and frees the lock if no process takes it.
-    async fn hand_over(&self) {
-        let turn = self.life.lock_order.enter(self.machine.address, self.key.process.svid);
+    async fn hand_over(&self, caller: &mut Caller<'_>, inode: &Inode) {
+        let client = self.machine.address;
+        let turn = self.life.lock_order.enter(client, self.key.process.svid);
         turn.wait().await;
-        if self.wait.settled.is_cancelled() {
+        if self.wait.settled.is_cancelled() || self.machine.has_left.is_cancelled() {
             return;
         }
-        match self.call_client().await {
+        // An UNLOCK from another thread of the process may have reached the table right after the grant.
+        if let Err(error) = inode.lock(caller, self.wait.owner, self.key.lock()).await {
+            tracing::debug!(%client, %error, "a granted NLM lock is gone again; the client will ask again");
+            return;
+        }
+        let manager = match LockManager::connect(self.machine.server, client).await {
+            Ok(manager) => manager,
+            Err(error) => {
+                tracing::info!(%client, %error, "cannot tell an NFS 3 client of its lock, so it waits until it asks again");
+                drop(turn);
+                return self.await_claim().await;
+            }
+        };
+        match self.announce(manager).await {
             Ok(true) => {}
             Ok(false) => self.free().await,
-            Err(error) => {
-                tracing::info!(client = %self.machine.address, %error, "cannot tell an NFS 3 client of its lock, so it waits until it asks again");
-                drop(turn);
-                self.await_claim().await;
-            }
+            // The process may have the lock now, and would never ask again.
+            Err(error) => tracing::info!(%client, %error, "an NFS 3 client has not confirmed its lock, and keeps it"),
         }
     }
 
     /// True if a process has taken the lock.
-    async fn call_client(&self) -> std::io::Result<bool> {
-        let mut results = call_lock_manager(self.machine.server, self.machine.address, GRANTED, &self.granted).await?;
+    async fn announce(&self, manager: LockManager) -> std::io::Result<bool> {
+        let mut results = manager.call(GRANTED, &self.granted).await?;
         let _cookie = results.bytes(usize::MAX)?;
         Ok(results.u32()? == Verdict::Granted as u32)
     }

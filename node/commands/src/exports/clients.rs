@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use tenure_catalog::{WORLD, network};
 
-use super::options::{Rights, missed};
+use super::options::{Rights, notes_on_lost_options};
 use super::syntax::Client;
 
 /// The addresses of each host name.
@@ -93,7 +93,7 @@ pub(super) fn rules(clients: &[Client], addresses: &Addresses, notes: &mut Vec<S
                 continue;
             }
         };
-        notes.extend(missed(options));
+        notes.extend(notes_on_lost_options(options));
         if is_host_name(name) {
             let found: Vec<String> = networks.iter().map(|network| network.addr().to_string()).collect();
             notes.push(format!("the name {name}: the share has its present address, {}", found.join(" and ")));
@@ -106,6 +106,8 @@ pub(super) fn rules(clients: &[Client], addresses: &Addresses, notes: &mut Vec<S
         for network in networks {
             if let Some(stricter) = uncarried.iter().find(|other| other.would_gain_by(kind, &network, rights)) {
                 notes.push(format!("{shown}: it could give {} more than the file does, so correct that first", stricter.name));
+                // The machines of this rule must not fall under a wider one either.
+                uncarried.push(Uncarried { name: shown, kind, networks: vec![network], rights: Some(rights) });
             } else if let Some((earlier, own)) = rules.iter().find(|(earlier, _)| earlier.contains(&network)) {
                 notes.extend(
                     (*own != rights).then(|| format!("{shown}: Linux never uses this rule, because {earlier} comes first")),

@@ -72,11 +72,15 @@ impl Rights {
 }
 
 /// The notes for the options that a client would miss.
-pub(super) fn missed(words: &[String]) -> impl Iterator<Item = String> {
+pub(super) fn notes_on_lost_options(words: &[String]) -> impl Iterator<Item = String> {
     words.iter().filter_map(|word| {
         let consequence = match word.split('=').next()? {
             "crossmnt" | "nohide" => "a file system below an export needs an export of its own, and with NFS 3 a mount of its own",
             "mp" | "mountpoint" => "the nodes do not check that the folder is a mount point",
+            "subtree_check" => "a file handle works wherever its file lies in the share",
+            "no_acl" => "the ACLs of the host always bind",
+            "insecure_locks" | "no_auth_nlm" => "a lock always needs a right to its file",
+            "security_label" => "clients see no SELinux labels",
             _ => return None,
         };
         Some(format!("{word}: {consequence}"))

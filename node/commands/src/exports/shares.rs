@@ -63,7 +63,12 @@ fn keys_of(share: &Record) -> Table {
 
 fn keys_of_new_share(path: &str) -> Table {
     // The export has let no SMB client in.
-    let keys = [(key::PATH.name, Value::from(path)), (key::PERMISSIONS.name, "unix".into()), (key::SMB.name, false.into())];
+    let keys = [
+        (key::PATH.name, Value::from(path)),
+        (key::PERMISSIONS.name, "unix".into()),
+        (key::SMB.name, false.into()),
+        (key::NFS3.name, true.into()),
+    ];
     keys.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
 }
 
@@ -81,9 +86,9 @@ fn keys_for(clients: &[Client], addresses: &Addresses, notes: &mut Vec<String>) 
     let networks: Vec<String> = rules.iter().map(|(network, rights)| format!("{network}{}", rights.options)).collect();
     let mut keys = Table::new();
     keys.insert(key::NFS.name.to_owned(), networks.into());
-    keys.insert(key::NFS3.name.to_owned(), (security == NfsSecurity::Sys).into());
     keys.insert(key::NFS_ROOT_SQUASH.name.to_owned(), true.into());
     if security > NfsSecurity::Sys {
+        keys.insert(key::NFS3.name.to_owned(), false.into());
         keys.insert(key::NFS_SECURITY.name.to_owned(), level.into());
     }
     Some(keys)
@@ -107,7 +112,8 @@ impl Plan {
         let mut imported_before = BTreeMap::new();
         for share in existing {
             let own = share.list(key::NFS_PATH);
-            let export = own.iter().find(|path| by_path.contains_key(*path));
+            // A further path may be a short one below `fsid=0`, which names another folder in this file.
+            let export = own.first().filter(|path| by_path.contains_key(*path));
             imported_before.extend(export.map(|path| (path, share)));
             taken.paths.extend(own.iter().map(|path| (path.clone(), export.unwrap_or(&share.name).clone())));
         }
@@ -128,14 +134,16 @@ impl Plan {
                 Some(short) => notes.push(format!("its path {short} for NFS 4, which another export has: mount the whole path")),
                 None => {}
             }
+            let before = imported_before.get(path);
             if let Some(mut keys) = self.unless_left_out(path, keys_for(clients, addresses, &mut notes)) {
-                let before = imported_before.get(path);
                 let name = before.map_or_else(|| taken.free_name(path), |share| share.name.clone());
                 paths.extend(before.iter().flat_map(|share| share.list(key::NFS_PATH)).cloned());
                 keys.insert("name".to_owned(), name.clone().into());
                 keys.insert(key::NFS_PATH.name.to_owned(), paths.into());
                 let base = before.map_or_else(|| keys_of_new_share(path), |share| keys_of(share));
                 self.shares.push(Share { name, path: path.clone(), keys: base.into_iter().chain(keys).collect() });
+            } else if let Some(share) = before {
+                notes.push(format!("its clients: {share} keeps those that it has, so check its key nfs"));
             }
             let mut seen = BTreeSet::new();
             notes.retain(|text| seen.insert(text.clone()));

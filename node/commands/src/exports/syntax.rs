@@ -49,9 +49,6 @@ impl Line {
                 '(' | ')' if !self.words.is_empty() => {
                     self.is_in_parentheses = character == '(';
                     self.word.push(character);
-                    if character == ')' {
-                        self.end_word();
-                    }
                 }
                 _ if character.is_whitespace() && self.is_in_parentheses => self.word.push(','),
                 _ if character.is_whitespace() => self.end_word(),
@@ -75,17 +72,34 @@ fn unescaped(word: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
+/// True for a client as `exportfs -v` prints it, behind a tab and with each option that has a default.
+fn is_printed_client(text: &str) -> bool {
+    let client = text.trim();
+    text.starts_with('\t') && !client.contains(char::is_whitespace) && client.contains("wdelay") && client.contains("root_squash")
+}
+
+/// Puts a path that `exportfs -v` has printed in quotes, because it leaves the path's spaces bare.
+fn with_quoted_path(line: &str, next: Option<&str>) -> String {
+    let (path, client) = line.split_at(line.find('\t').unwrap_or(line.len()));
+    let is_printed = is_printed_client(if client.is_empty() { next.unwrap_or_default() } else { client });
+    let is_bare = path.starts_with('/') && !path.contains('"') && !path.trim_end().ends_with('\\');
+    if is_printed && is_bare { format!("\"{}\"{client}", path.trim_end()) } else { line.to_owned() }
+}
+
 fn lines_of(text: &str) -> Vec<Line> {
+    let text = text.replace("\r\n", "\n");
+    let texts: Vec<&str> = text.split(['\n', '\r']).collect();
     let mut lines: Vec<Line> = Vec::new();
     let mut is_continued = false;
-    for (index, text) in text.replace("\r\n", "\n").split(['\n', '\r']).enumerate() {
+    for (index, text) in texts.iter().enumerate() {
         // exportfs puts the client of a long path on the next line.
         let is_indented_client = text.starts_with(char::is_whitespace) && !text.trim_start().starts_with(['/', '"']);
         let follows_path = lines.last().is_some_and(|line| line.words.len() == 1);
         if !(is_continued || is_indented_client && follows_path) {
             lines.push(Line { number: index + 1, ..Line::default() });
         }
-        is_continued = lines.last_mut().is_some_and(|line| line.add(text));
+        let text = with_quoted_path(text, texts.get(index + 1).copied());
+        is_continued = lines.last_mut().is_some_and(|line| line.add(&text));
     }
     lines
 }
@@ -102,11 +116,12 @@ fn clients_in(words: &[String]) -> Vec<Client> {
             defaults.extend(options_in(options));
             continue;
         }
+        // A stray comma between two clients must not become a rule for all machines.
+        let word = word.trim_matches(',');
         let (name, options) = word.split_once('(').unwrap_or((word, ""));
         let options = [defaults.clone(), options_in(options.trim_end_matches(')'))].concat();
-        // A stray comma between two clients must not become a rule for all machines.
-        if !word.trim_matches(',').is_empty() {
-            clients.push(Client { name: name.trim_matches(',').to_owned(), options });
+        if !word.is_empty() {
+            clients.push(Client { name: name.to_owned(), options });
         }
     }
     if clients.is_empty() {

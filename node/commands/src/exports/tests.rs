@@ -43,8 +43,8 @@ fn all_ways_to_write_an_export_give_the_same_share() {
         "\"/srv/my media\" 10.0.0.0/24(rw) web.example.net(rw)",
         "# media\r\n\r\n/srv/my\\040media/ -rw,sync \\\r\n   10.0.0.0/24 \\ \r\n\tweb.example.net # all of them\r\n",
         "/srv/my\\040media 10.0.0.0/24(RW, sync)\n/srv//my\\040media web.example.net(ro,rw)",
-        "/srv/my\\040media\n\t\tweb.example.net(sync,wdelay,hide,sec=sys,rw,secure,root_squash,no_all_squash)\n\
-         /srv/my\\040media\n\t\t10.0.0.0/24(sync,wdelay,hide,no_subtree_check,sec=sys,rw,secure,root_squash,no_all_squash)\n",
+        "/srv/my media \tweb.example.net(sync,wdelay,hide,sec=sys,rw,secure,root_squash,no_all_squash)\n\
+         /srv/my media\n\t\t10.0.0.0/24(sync,wdelay,hide,no_subtree_check,sec=sys,rw,secure,root_squash,no_all_squash)\n",
     ];
     for text in same {
         let plan = plan(text);
@@ -66,6 +66,8 @@ fn no_machine_gets_more_than_linux_gives_it() {
     assert_eq!(networks("10.0.0.7(rw,xprtsec=mtls) 10.0.0.0/24(rw) 10.0.1.0/24(rw)"), "10.0.1.0/24");
     assert_eq!(networks("10.0.0.0/24(sec=krb5,rw,no_root_squash,sec=sys,ro,root_squash)"), "10.0.0.0/24(ro)");
     assert_eq!(networks("10.0.0.0/24(sec=sys,ro,sec=krb5,rw)"), "10.0.0.0/24(ro)");
+    assert_eq!(networks("gone.example.net(rw) 10.0.1.0/24(ro,insecure) 10.0.0.0/16(rw)"), "");
+    assert_eq!(networks("10.0.0.7(ro)(rw)"), "");
     assert_eq!(networks("10.0.0.7(rw), 10.0.0.8(rw)"), "10.0.0.7/32 10.0.0.8/32");
 }
 
@@ -104,4 +106,11 @@ fn an_import_replaces_no_other_share_and_keeps_later_changes_of_its_own() {
     let keys = &plan.shares[1].keys;
     assert_eq!([keys["name"].as_str(), keys["path"].as_str()], [Some("mine"), Some("/ceph/work")]);
     assert_eq!(keys["audit"].as_bool(), Some(true));
+}
+
+#[test]
+fn a_short_path_of_an_earlier_import_leads_no_export_to_that_folder() {
+    let mut earlier = Record::new(Kind::Share, "home").with("path", "/export/home");
+    earlier.set_list("nfs_path", vec!["/export/home".to_owned(), "/home".to_owned()]);
+    assert_eq!(plan_beside("/home *(rw)", &[earlier]).shares[0].keys["path"].as_str(), Some("/home"));
 }

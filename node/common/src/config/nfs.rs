@@ -22,6 +22,7 @@ pub(crate) struct Written {
     pub(super) listen: Option<Place>,
     lease_time: Option<Period>,
     privileged_port: Option<bool>,
+    translated: Option<bool>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,12 +34,20 @@ pub struct Nfs {
     pub lease_time: Duration,
     /// Clients have to use a port below 1024.
     pub privileged_port: bool,
+    /// Clients reach all nodes under one address, which a load balancer translates.
+    pub is_translated: bool,
 }
 
 impl Nfs {
     /// The server as the documents show it.
     pub(super) fn example() -> Nfs {
-        Nfs { listen: SocketAddr::from(([0, 0, 0, 0], 2049)), is_on_demand: false, lease_time: LEASE_TIME, privileged_port: true }
+        Nfs {
+            listen: SocketAddr::from(([0, 0, 0, 0], 2049)),
+            is_on_demand: false,
+            lease_time: LEASE_TIME,
+            privileged_port: true,
+            is_translated: false,
+        }
     }
 
     /// The settings of a node whose file has no `nfs.listen`. It listens on the IP address of its
@@ -54,7 +63,12 @@ impl Nfs {
             None => smb.map_or_else(Nfs::example, Nfs::beside),
         };
         let lease_time = written.lease_time.map_or(LEASE_TIME, |Period(time)| time);
-        Nfs { lease_time, privileged_port: written.privileged_port.unwrap_or(true), ..place }
+        Nfs {
+            lease_time,
+            privileged_port: written.privileged_port.unwrap_or(true),
+            is_translated: written.translated.unwrap_or(false),
+            ..place
+        }
     }
 
     pub(super) fn written(self) -> Written {
@@ -62,6 +76,7 @@ impl Nfs {
             listen: (!self.is_on_demand).then(|| self.listen.into()),
             lease_time: Some(Period(self.lease_time)),
             privileged_port: Some(self.privileged_port),
+            translated: Some(self.is_translated),
         }
     }
 }
