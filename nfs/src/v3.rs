@@ -169,8 +169,10 @@ impl Request {
         if (procedure.program == Program::Portmap) != (peer.server_port == PORTMAP_PORT) {
             return Err(onc::no_program(xid));
         }
+        // A client first probes for the versions. Any other request names a share, which decides.
         // A stranger gets as far as MOUNT, whose refusal its client can explain.
-        if procedure.program == Program::Nfs && !life.offers_nfs3_to(client) && life.exports_any_to(peer.client) {
+        let is_probe = procedure.program == Program::Nfs && procedure.number == 0;
+        if is_probe && !life.offers_nfs3_to(client) && life.exports_any_to(peer.client) {
             if procedure.version == 3 {
                 life.warn_of_nfs3(client, None);
             }

@@ -1,6 +1,5 @@
 """The program in a guest that calls functions for a check, and the functions that Python's library lacks."""
 
-import ctypes
 import fcntl
 import itertools
 import os
@@ -100,15 +99,6 @@ def read_and_write_steadily(descriptor: int, count: int) -> None:
         write(descriptor, block(number))
         os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
         assert os.pread(descriptor, BLOCK, 0) == block(number)
-
-
-def write_without_commit(descriptor: int, data: bytes, offset: int) -> None:
-    """Returns when an NFS server has answered an unstable write."""
-    os.pwrite(descriptor, data, offset)
-    # With both flags in one call, Linux would commit too.
-    start_write, wait = 2, 4
-    for flag in (start_write, wait):
-        assert ctypes.CDLL(None).sync_file_range(descriptor, ctypes.c_int64(0), ctypes.c_int64(0), flag) == 0
 
 
 def write_and_set_attributes(descriptor: int) -> None:

@@ -12,7 +12,7 @@ from harness import guest_calls, raw_nfs3
 from harness.client import READ
 from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.guest import GUEST, booted
-from harness.host import each, equal, has, logged, output, run, start, until
+from harness.host import PATIENCE, each, equal, has, logged, output, run, start, until
 from harness.kinds import exporting
 from harness.machines import V4, holders, on
 from harness.raw import outcome
@@ -32,7 +32,6 @@ from nfs.linux import OTHERS_READ, use_files
 
 UNCACHED = "vers=3,actimeo=0,lookupcache=none"
 POOL = f'addresses = ["{V4}/24 on eth0"]'
-PART_BYTES = 3 << 20
 GET, DUMP, CALLIT, TCP = 3, 4, 5, 6
 # Each program leaves a tree that depends only on its input.
 PROGRAMS = """
@@ -222,21 +221,32 @@ def check_smb_and_nfs_4_use_the_same_files() -> None:
         )
 
 
-def check_unstable_writes_survive_a_drain_and_a_kill() -> None:
-    with exporting(POOL) as cluster, booted() as linux:
-        host = cluster.export("moving", "nfs3=true", "permissions=unix")
-        point = linux.mount(f"{V4}:/moving", "vers=3,nolock")
-        descriptor = linux.call(os.open, point / "file", os.O_RDWR | os.O_CREAT)
-        # Linux sends a write as stable if all of it fits into one request.
-        parts = {"drain": b"d" * PART_BYTES, "kill": b"k" * PART_BYTES}
-        for number, (fault, part) in enumerate(parts.items()):
-            linux.call(guest_calls.write_without_commit, descriptor, part, number * PART_BYTES)
-            equal((host / "file").stat().st_size, (number + 1) * PART_BYTES)
-            with cluster.fault(fault, holders(V4)[0]):
-                # A machine that loses its power loses such writes too.
-                os.truncate(host / "file", number * PART_BYTES)
-                linux.call(os.fsync, descriptor)
-        assert (host / "file").read_bytes() == b"".join(parts.values())
+def check_the_verifier_changes_when_unstable_writes_may_be_lost() -> None:
+    def is_held_by(*nodes: int) -> bool:
+        return any(holder in nodes for holder in holders(V4))
+
+    def commit() -> bytes:
+        client.reset()
+        client.dial(PATIENCE)
+        return client.commit(file)
+
+    with exporting(POOL, "privileged_port = false") as cluster:
+        cluster.export("moving", "nfs3=true")
+        client = Nfs3(0, V4)
+        file = client.create(client.mount("/moving"), "file")
+        for fault in ("drain", "kill"):
+            (node,) = holders(V4)
+            verifier = client.write(file, stable=UNSTABLE)
+            # Neither the end of the node's open nor a new connection loses a write.
+            until("the node has closed the file", lambda: "Nobody" in cluster.do("file", "who", "moving/file"))
+            equal(commit(), verifier)
+            with cluster.fault(fault, node):
+                until("the address has moved", partial(is_held_by, *set(cluster.nodes) - {node}))
+                assert commit() != verifier
+            cluster.move(V4, node)
+            until("the address is back", partial(is_held_by, node))
+            # The drained node has lost nothing.
+            equal(commit() != verifier, fault == "kill")
 
 
 def check_raw_requests() -> None:
@@ -290,11 +300,6 @@ def check_raw_requests() -> None:
         names = [put(host / "many" / str(number)).name for number in range(40)]
         equal(sorted(here.listing(here.handle("raw/many"), 160)), sorted([".", "..", *names]))
 
-    def each_node_has_its_own_verifier() -> None:
-        file = here.create(top, "unstable")
-        verifier = here.write(file, stable=UNSTABLE)
-        assert here.commit(file) == verifier != there.commit(file)
-
     with Cluster() as cluster:
         cluster.form(2)
         host = cluster.open_share("raw", EXPORTED, "nfs3=true", "permissions=unix")
@@ -302,5 +307,4 @@ def check_raw_requests() -> None:
         here, there = (Nfs3(UIDS["alice"], cluster.host(node)) for node in (1, 2))
         rival = Nfs3(UIDS["bob"], cluster.host(2), "127.0.0.21")
         top = here.mount("/raw")
-        each(repeats_happen_once, handles_are_those_of_nfs_4, errors_are_those_of_the_protocol)
-        each(a_listing_goes_on_page_by_page, each_node_has_its_own_verifier)
+        each(repeats_happen_once, handles_are_those_of_nfs_4, errors_are_those_of_the_protocol, a_listing_goes_on_page_by_page)

@@ -34,6 +34,10 @@ impl Inode {
     #[doc(hidden)]
     #[boxed]
     pub async fn require_data_access(&self, caller: &mut Caller<'_>, writes: bool) -> Result<()> {
+        // The inode may be that of a transient open from before a change of the share's keys.
+        if !self.share.reaches(&self.path()) {
+            return Err(FileError::NotFound.into());
+        }
         if !writes {
             return self.require(caller, AccessMask::READ_DATA | AccessMask::EXECUTE | AccessMask::WRITE_DAC).await;
         }

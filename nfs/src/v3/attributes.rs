@@ -10,8 +10,6 @@ use crate::status::{Result, Status};
 use crate::xdr::{Reader, Writer};
 
 pub(super) const HANDLE_BYTES_MAX: usize = 64;
-/// The length of an fattr3.
-pub(super) const ATTRIBUTE_BYTES: usize = 84;
 
 /// The handle of a file in a share. Any other bytes give a handle without a share, which each
 /// procedure refuses with its own error.

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use files::posix::{Inode, NewTime};
-use files::{AccessMask, FILE_BYTES_MAX, WriteAt};
+use files::{AccessMask, FILE_BYTES_MAX, Open, WriteAt};
 
 use super::Reply;
 use crate::compound::FILE_SYNC;
@@ -10,7 +10,7 @@ use crate::entries::{regular, stale};
 use crate::handle::FileHandle;
 use crate::session::DATA_BYTES_MAX;
 use crate::status::{Result, Status};
-use crate::v3::attributes::{self, ATTRIBUTE_BYTES, Settings, time_of};
+use crate::v3::attributes::{Settings, time_of};
 use crate::v3::opens::Use;
 use crate::xdr::{Writer, word};
 
@@ -22,36 +22,33 @@ impl Reply<'_, '_, '_> {
     }
 
     pub(super) async fn read(&mut self, file: FileHandle, offset: u64, count: u32) -> Result<()> {
-        let mut inode = self.regular(file).await?;
-        let offset = offset.min(FILE_BYTES_MAX);
-        let count = count.min(DATA_BYTES_MAX) as usize;
-        // The data goes straight into the reply, behind room for the attributes and three words.
-        let head_at = self.out.len();
-        let data_at = head_at + 4 + ATTRIBUTE_BYTES + 12;
-        let start = std::mem::take(&mut self.out);
-        let buffer = || {
-            let mut reply = Vec::with_capacity(data_at + count + 4);
-            reply.extend(start);
-            reply.resize(data_at, 0);
-            reply
-        };
-        let (reply, read) = if inode.version_id().is_some() {
+        let inode = self.regular(file).await?;
+        if inode.version_id().is_some() {
             // The table never hears of previous versions.
             let open = inode.without_open(self.caller, AccessMask::READ_DATA | AccessMask::EXECUTE).await.map_err(stale)?;
-            open.read(self.caller, offset, count, buffer).await.map_err(stale)?
-        } else {
-            let open = self.attempt.open_for(self.caller, &inode, Use::Reading).await?;
-            open.checked(open.read(self.caller, offset, count, buffer).await)?
+            return self.append_data(&open, offset, count).await.map_err(stale);
+        }
+        let open = self.attempt.open_for(self.caller, &inode, Use::Reading).await?;
+        open.checked(self.append_data(&open, offset, count).await)
+    }
+
+    /// Appends the results of READ. They have no attributes, which would cost calls to the storage.
+    async fn append_data(&mut self, open: &Open, offset: u64, count: u32) -> files::Result<()> {
+        let offset = offset.min(FILE_BYTES_MAX);
+        let count = count.min(DATA_BYTES_MAX) as usize;
+        // The data goes straight into the reply, behind its count, the flag for the end, and its length.
+        let data_at = self.out.flag(false).count(0).flag(false).count(0).len();
+        let mut start = std::mem::take(&mut self.out);
+        let buffer = || {
+            start.reserve_exact(count + 4);
+            start
         };
-        inode.forget_lookup();
-        let file = self.attributes(&inode).await?;
-        let mut head = Vec::new();
-        attributes::encode_optional(&mut head, self.share(), Some(&file));
-        // The file may have grown since the read. Linux takes no data without an end for an error.
-        let has_ended = read < count || offset + read as u64 >= file.stat.size;
-        head.count(read).flag(has_ended).count(read);
+        let (reply, read) = open.read(self.caller, offset, count, buffer).await?;
+        let has_ended = read < count || offset + read as u64 >= open.stat(self.caller).await?.size;
         self.out = reply;
-        self.out[head_at..data_at].copy_from_slice(&head);
+        self.out.patch(data_at - 12, word(read));
+        self.out.patch(data_at - 8, has_ended.into());
+        self.out.patch(data_at - 4, word(read));
         self.out.fixed(&[]);
         Ok(())
     }
