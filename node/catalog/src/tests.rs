@@ -338,9 +338,20 @@ fn an_exported_network_takes_the_options_of_etc_exports() {
     assert_eq!(table.apply(&table.export(false)), Ok(0));
     let share = Record::find(table.state.catalog(), Kind::Share, "a").unwrap();
     assert_eq!(super::needed_level(&share), Some(("nfs with options", lease::EXPORT_RULES_SINCE)));
-    for wrong in ["10.0.0.0/8(sec=krb5)", "10.0.0.0/8(ro", "(ro)", "10.0.0.0/8,10.0.0.0/8(ro)"] {
+    for wrong in ["10.0.0.0/8(ro", "(ro)", "10.0.0.0/8,10.0.0.0/8(ro)"] {
         assert!(table.run(&format!("share set a nfs={wrong}")).unwrap_err().contains("(ro,no_root_squash)"), "{wrong}");
     }
+    for (option, advice) in [("sec=krb5", "nfs_security=krb5"), ("anonuid=bob", "anonuid=65534"), ("maproot=0", "no_root_squash")] {
+        let refusal = table.run(&format!("share set a nfs=10.0.0.0/8({option})")).unwrap_err();
+        assert!(refusal.contains(&format!("the option {option}")) && refusal.contains(advice), "{refusal}");
+    }
+    table.run("share set a nfs=*(rw,insecure,fsid=7,nohide,anonuid=-2)").unwrap();
+    assert_eq!(
+        table.list(Kind::Share, "a", "nfs"),
+        ["0.0.0.0/0(anonuid=4294967294,insecure)", "::/0(anonuid=4294967294,insecure)"]
+    );
+    let share = Record::find(table.state.catalog(), Kind::Share, "a").unwrap();
+    assert_eq!(super::needed_level(&share), Some(("nfs with secure or insecure", lease::NFS3_SINCE)));
 }
 
 #[test]
