@@ -72,6 +72,7 @@ fn an_unknown_version_or_procedure_has_its_own_error() {
         |program, version, number| Operation::decode(Procedure { program, version, number }, &mut Reader::new("".into())).err();
     assert_eq!(fault(Program::Nfs, 2, 1), Some(Undecodable::Version));
     assert_eq!(fault(Program::Nfs, 3, 22), Some(Undecodable::Procedure));
+    assert_eq!(fault(Program::Nlm, 4, u32::MAX), Some(Undecodable::Procedure));
     // CALLIT would forward a call for anybody.
     assert_eq!(fault(Program::Portmap, 2, 5), Some(Undecodable::Procedure));
 }

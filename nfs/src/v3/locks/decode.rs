@@ -72,7 +72,7 @@ fn range(from: &mut Reader) -> Result<ByteRange> {
 impl Request {
     pub(in crate::v3) fn decode(procedure: u32, from: &mut Reader) -> std::result::Result<Request, Undecodable> {
         let is_message = (TEST + MSG_OFFSET..=UNLOCK + MSG_OFFSET).contains(&procedure);
-        let result_procedure = is_message.then_some(procedure + MSG_OFFSET);
+        let result_procedure = is_message.then(|| procedure + MSG_OFFSET);
         let procedure = if is_message { procedure - MSG_OFFSET } else { procedure };
         if ![TEST, LOCK, CANCEL, UNLOCK, SHARE, UNSHARE, UNMONITORED_LOCK].contains(&procedure) {
             return Err(Undecodable::Procedure);
