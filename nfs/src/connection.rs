@@ -137,8 +137,10 @@ async fn answer_all(
             Some(procedure) => procedure.is_for_anybody(),
             None => call.is_null && may_log_on,
         };
-        if let (Ok(call), Some(why)) = (&call, refusal)
+        if let (Ok(call), Some(_)) = (&call, refusal)
             && !is_for_anybody(call)
+            // An operator may have admitted the client since it has connected.
+            && let Some(why) = life.refusal_of(peer.client)
         {
             tracing::info!(client = %peer.client, "refusing an NFS client: {why}");
             send(write, onc::refusal(call.xid)).await?;

@@ -55,6 +55,12 @@ def check_linux_locks_beside_smb_and_nfs_4() -> None:
             linux.call(os.close, descriptor)
             equal(status(file.lock, True), OK)
 
+    def a_share_mode_refuses_a_lock() -> None:
+        descriptor = opened("alone")
+        with smb.open("alone", shared=0):
+            equal(linux.error(guest_calls.lock, descriptor), "EAGAIN")
+        linux.call(guest_calls.lock, descriptor)
+
     def other_mounts_bind_and_are_bound() -> None:
         """Linux gives processes on mounts of different addresses the same numbers."""
         for version in ("3", "4.1"):
@@ -88,7 +94,7 @@ def check_linux_locks_beside_smb_and_nfs_4() -> None:
         cluster.export("locks", "nfs3=true")
         linux.start_lock_services()
         point, smb = linux.mount(f"{V4}:/locks", "vers=3"), cluster.connect(2, "locks")
-        each(smb_binds_and_is_bound, other_mounts_bind_and_are_bound, a_waiter_is_called, a_waiter_that_gives_up_gets_nothing)
+        each(smb_binds_and_is_bound, a_share_mode_refuses_a_lock, other_mounts_bind_and_are_bound, a_waiter_is_called, a_waiter_that_gives_up_gets_nothing)
 
 
 def check_a_lock_outlives_its_node_and_ends_with_a_reboot() -> None:

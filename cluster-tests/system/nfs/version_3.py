@@ -113,13 +113,18 @@ def check_clients_find_the_server() -> None:
         until("the nodes have closed port 111", lambda: not any(map(has_port, cluster.nodes)))
         # The machines of a test share /run, so only one can have an rpcbind.
         Path("/run/rpcbind").mkdir(exist_ok=True)
-        start(cluster.own / "rpcbind.log", *on(1), "rpcbind", "-f")
+        rpcbind = start(cluster.own / "rpcbind.log", *on(1), "rpcbind", "-f")
         until("rpcbind listens", lambda: "portmapper" in output("rpcinfo", "-p", "10.0.0.1"))
         cluster.do("share", "set", "media", "nfs3=true")
         until("rpcbind names the node", lambda: "/media" in output("showmount", "-e", "10.0.0.1"))
         has(run("nfs-ls", "nfs://10.0.0.1/media"), "film")
         cluster.stop(1)
         assert "mountd" not in run("rpcinfo", "-p", "10.0.0.1")
+        cluster.settle(1)
+        until("rpcbind names the node again", lambda: "mountd" in run("rpcinfo", "-p", "10.0.0.1"))
+        rpcbind.terminate()
+        rpcbind.wait(PATIENCE)
+        until("the node has taken port 111", lambda: "/media" in output("showmount", "-e", "10.0.0.1"))
 
     with exporting(POOL) as cluster:
         host = cluster.export("media", "permissions=unix")
@@ -153,6 +158,9 @@ def check_smb_and_nfs_4_use_the_same_files() -> None:
         for name, other in (("leased", cifs), ("delegated", version_4)):
             cached = linux.call(os.open, other / name, os.O_RDWR | os.O_CREAT)
             linux.call(os.pwrite, cached, b"first", 0)
+            if name == "leased":
+                # No shell may run before this, because its start would flush the inherited descriptor.
+                equal(linux.call((point / name).read_bytes), b"first")
             linux.run(f"printf ,second >>{point}/{name}")
             equal(linux.call((point / name).read_bytes), b"first,second")
             linux.call(os.close, cached)
@@ -273,6 +281,14 @@ def check_raw_requests() -> None:
             equal(len({client.checked(call).take(36) for client in (here, there, here)}), 1)
             equal(outcome(rival.on, top, procedure, opaque(f"new{number}"), arguments), "EXIST")
 
+    def a_repeated_write_spares_a_newer_one() -> None:
+        file = here.create(top, "written")
+        call = here.request(raw_nfs3.WRITE, file, bytes(8), words(3, raw_nfs3.FILE_SYNC), opaque("old"))
+        here.checked(call)
+        here.write(file, b"new")
+        here.checked(call)
+        equal(here.read(file), b"new")
+
     def handles_are_those_of_nfs_4() -> None:
         put(host / "same")
         equal(here.handle("raw/same"), Nfs(UIDS["alice"]).handle("raw/same"))
@@ -307,4 +323,5 @@ def check_raw_requests() -> None:
         here, there = (Nfs3(UIDS["alice"], cluster.host(node)) for node in (1, 2))
         rival = Nfs3(UIDS["bob"], cluster.host(2), "127.0.0.21")
         top = here.mount("/raw")
-        each(repeats_happen_once, handles_are_those_of_nfs_4, errors_are_those_of_the_protocol, a_listing_goes_on_page_by_page)
+        each(repeats_happen_once, a_repeated_write_spares_a_newer_one)
+        each(handles_are_those_of_nfs_4, errors_are_those_of_the_protocol, a_listing_goes_on_page_by_page)

@@ -322,6 +322,9 @@ def validate() -> None:
 
 
 def applies(kind: Kind, row: Row, storage: str) -> bool:
+    if row.operation == "save_with_acl" and storage == "ceph":
+        # The test's mounts of CephFS have no POSIX ACLs.
+        return False
     if kind is Kind.POWER:
         return storage == "ceph"
     if kind is Kind.EIO:

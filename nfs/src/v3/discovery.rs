@@ -125,7 +125,10 @@ impl Ports {
             if ports.stop.is_cancelled() {
                 return Ok(Vec::new());
             }
-            rpcbind::register(ports.listen).inspect(|_| *is_registered = true)
+            let taken = rpcbind::register(ports.listen);
+            // Without an rpcbind, the next round takes the port.
+            *is_registered = taken.is_ok();
+            taken
         };
         let taken = match tokio::task::spawn_blocking(register).await.map_err(io::Error::other).and_then(|taken| taken) {
             Ok(taken) => taken,
@@ -181,7 +184,7 @@ async fn answer(life: &Life, program: Program, sender: SocketAddr, datagram: &[u
         Ok(Operation::Null) => {}
         Ok(Operation::Portmap(query)) => reply.extend(query.answer(life.config.listen, None)),
         Ok(Operation::Reboot(reboot)) => {
-            life.note_reboot(SocketAddr::new(sender.ip().to_canonical(), sender.port()), &reboot).await.ok()?
+            life.note_reboot(SocketAddr::new(sender.ip().to_canonical(), sender.port()), &reboot).await.ok()?;
         }
         Ok(Operation::Mount(_) | Operation::File(_) | Operation::Lock(_)) => return None,
         Err(fault) => reply = fault.reply(xid, program),

@@ -53,7 +53,8 @@ impl Request {
     /// Carries a change out, or waits for its first try at this node and takes that reply.
     async fn serve_once(&self, call: &Incoming) -> Result<Vec<u8>> {
         let machine = call.machine_for(self)?;
-        let shared = machine.replies.begin(call.hash);
+        let replies = call.life.machines.replies.of(machine.address);
+        let shared = replies.begin(call.hash);
         let mut is_first = false;
         let serve = async || {
             let reply = match call.serve(self).await {
@@ -65,10 +66,9 @@ impl Request {
             Ok(reply)
         };
         let reply = shared.get_or_try_init(serve).await.cloned();
-        // The node keeps no reply to a WRITE, because a repeat writes the same bytes.
-        if !is_first || matches!(self.action, Action::Write { .. }) {
-            machine.replies.end(call.hash, shared);
-        } else if let Some(hash) = machine.replies.keep(call.hash, shared, &machine.budget, self.record() != Record::None) {
+        if !is_first {
+            replies.end(call.hash, shared);
+        } else if let Some(hash) = replies.keep(call.hash, shared, &machine.budget, self.record() != Record::None) {
             call.life.service.forget_change(NfsRequest::new(call.request().client, hash));
         }
         reply

@@ -21,6 +21,7 @@ pub(crate) use self::order::LockOrder;
 pub(super) use self::order::Turn;
 use self::waits::{WaitKey, Waits};
 use super::callback::LockManager;
+use super::opens::Use;
 use super::serving::{Attempt, Incoming, Task};
 use crate::entries::regular;
 use crate::handle::FileHandle;
@@ -137,7 +138,13 @@ impl Request {
         blocks: bool,
     ) -> Result<Verdict> {
         let inode = regular(attempt.inode(caller, self.file).await?)?;
-        inode.require_data_access(caller, key.exclusive).await?;
+        // The open checks the user's rights and the share modes. A lock would bind even an SMB
+        // client that has the file alone.
+        let _open = match attempt.open_for(caller, &inode, if key.exclusive { Use::Writing } else { Use::Reading }).await {
+            // The table has no queue for that, so a client that waits has to ask again.
+            Err(Status::SHARE_DENIED) => return Ok(if blocks { Verdict::Blocked } else { Verdict::Denied }),
+            opened => opened?,
+        };
         note_nsm_state(attempt, key.host, nsm_state).await?;
         let owner = NfsOwner { client: key.host, owner: key.process.in_boot(nsm_state) };
         // A node that the client has left could undo what the client has done since.

@@ -18,7 +18,7 @@ use tokio_util::task::TaskTracker;
 
 use super::locks::Locks;
 use super::opens::Opens;
-use super::replies::Replies;
+use super::replies::RepliesByClient;
 use crate::life::Life;
 use crate::status::{Result, Status};
 
@@ -38,7 +38,6 @@ pub(crate) struct Machine {
     /// The tasks of its opens and of its waiting locks.
     pub(super) tasks: TaskTracker,
     pub(super) opens: Opens,
-    pub(super) replies: Replies,
     pub(super) locks: Locks,
     /// The ids of the shares that it has used.
     pub(crate) shares: Mutex<BTreeSet<u64>>,
@@ -48,9 +47,12 @@ pub(crate) struct Machine {
     _charged: Vec<Charged>,
 }
 
-/// The machines by their own address and by that of the node.
 #[derive(Debug, Default)]
-pub(crate) struct Machines(Mutex<BTreeMap<[IpAddr; 2], Arc<Machine>>>);
+pub(crate) struct Machines {
+    /// The key has the machine's own address and that of the node.
+    by_addresses: Mutex<BTreeMap<[IpAddr; 2], Arc<Machine>>>,
+    pub(super) replies: RepliesByClient,
+}
 
 impl Machine {
     fn new(address: IpAddr, server: IpAddr, id: NfsClient) -> Result<Machine> {
@@ -64,7 +66,6 @@ impl Machine {
             has_left: CancellationToken::new(),
             tasks: TaskTracker::new(),
             opens: Opens::default(),
-            replies: Replies::default(),
             locks: Locks::default(),
             shares: Mutex::default(),
             traffic: SessionTraffic::default(),
@@ -101,7 +102,7 @@ impl Machine {
 
 impl Machines {
     pub(crate) fn all(&self) -> Vec<Arc<Machine>> {
-        self.0.lock().values().cloned().collect()
+        self.by_addresses.lock().values().cloned().collect()
     }
 
     pub(crate) fn with_connection(&self, connection: ConnectionId) -> Option<Arc<Machine>> {
@@ -118,7 +119,7 @@ impl Life {
 
     /// The machine of a request. The budget for sessions limits their number.
     pub(super) fn machine_at(&self, address: IpAddr, server: IpAddr) -> Result<Arc<Machine>> {
-        let mut machines = self.machines.0.lock();
+        let mut machines = self.machines.by_addresses.lock();
         if let Some(machine) = machines.get(&[address, server]) {
             *machine.last_request.lock() = Instant::now();
             return Ok(Arc::clone(machine));
@@ -156,7 +157,7 @@ impl Life {
     pub(crate) async fn detach_machine(&self, machine: &Arc<Machine>) {
         machine.has_left.cancel();
         {
-            let mut machines = self.machines.0.lock();
+            let mut machines = self.machines.by_addresses.lock();
             let key = [machine.address, machine.server];
             if machines.get(&key).is_some_and(|known| Arc::ptr_eq(known, machine)) {
                 machines.remove(&key);
@@ -172,12 +173,13 @@ impl Life {
 
     /// Lets the silent machines go.
     pub(crate) fn sweep_machines(self: &Arc<Self>) {
+        self.machines.replies.sweep();
         let is_silent = |machine: &Arc<Machine>| {
             // Each request and each task has a reference.
             Arc::strong_count(machine) == 1 && machine.last_request.lock().elapsed() > self.config.lease_time
         };
         let mut silent = Vec::new();
-        self.machines.0.lock().retain(|_, machine| {
+        self.machines.by_addresses.lock().retain(|_, machine| {
             let goes = is_silent(machine);
             silent.extend(goes.then(|| Arc::clone(machine)));
             !goes

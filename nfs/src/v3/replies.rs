@@ -1,10 +1,13 @@
-//! A machine's recent replies to requests that change something. A repeat at this node waits for
+//! A client's recent replies to requests that change something. A repeat at this node waits for
 //! the first try, and gets its reply. A repeat at another node finds the change in the table.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Instant;
 
 use files::budget::{self, Charged, Kept};
+use lease::limits::CHANGE_KEPT;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
@@ -20,17 +23,37 @@ pub(super) struct Replies(Mutex<Recent>);
 #[derive(Debug, Default)]
 struct Recent {
     by_hash: BTreeMap<u64, SharedReply>,
-    /// From the oldest on.
-    kept: VecDeque<KeptReply>,
+    /// The replies to requests that the table remembers too, from the oldest on.
+    recorded: VecDeque<KeptReply>,
+    /// The other replies. They are apart, so that many writes make the table forget no rename.
+    unrecorded: VecDeque<KeptReply>,
 }
 
 #[derive(Debug)]
 struct KeptReply {
     hash: u64,
-    is_in_table: bool,
     /// This reference keeps the reply in `by_hash` when a repeat ends.
     reply: SharedReply,
     _charged: Charged,
+}
+
+/// The replies of each client address, with the time of its last change. They outlast the client's
+/// session, because a client may repeat a request only after minutes of silence.
+#[derive(Debug, Default)]
+pub(super) struct RepliesByClient(Mutex<BTreeMap<IpAddr, (Arc<Replies>, Instant)>>);
+
+impl RepliesByClient {
+    pub(super) fn of(&self, client: IpAddr) -> Arc<Replies> {
+        let mut all = self.0.lock();
+        let (replies, last_change) = all.entry(client).or_insert_with(|| (Arc::default(), Instant::now()));
+        *last_change = Instant::now();
+        Arc::clone(replies)
+    }
+
+    /// Forgets the replies of a silent client when the table forgets its changes.
+    pub(super) fn sweep(&self) {
+        self.0.lock().retain(|_, (replies, last_change)| Arc::strong_count(replies) > 1 || last_change.elapsed() < CHANGE_KEPT);
+    }
 }
 
 impl Recent {
@@ -63,13 +86,14 @@ impl Replies {
             recent.release(hash, reply);
             return None;
         };
-        recent.kept.push_back(KeptReply { hash, is_in_table, reply, _charged: charged });
-        if recent.kept.len() <= KEPT_MAX {
+        let kept = if is_in_table { &mut recent.recorded } else { &mut recent.unrecorded };
+        kept.push_back(KeptReply { hash, reply, _charged: charged });
+        if kept.len() <= KEPT_MAX {
             return None;
         }
-        let oldest = recent.kept.pop_front()?;
+        let oldest = kept.pop_front()?;
         recent.release(oldest.hash, oldest.reply);
-        oldest.is_in_table.then_some(oldest.hash)
+        is_in_table.then_some(oldest.hash)
     }
 }
 
@@ -81,18 +105,20 @@ mod tests {
     fn a_reply_outlasts_its_repeats_and_gives_way_to_newer_ones() {
         let replies = Replies::default();
         let budget = budget::Client::at([127, 0, 0, 3].into());
-        let answer = |hash| {
+        let answer = |hash, is_in_table| {
             let reply = replies.begin(hash);
             reply.set(vec![1]).unwrap();
-            replies.keep(hash, reply, &budget, hash == 0)
+            replies.keep(hash, reply, &budget, is_in_table)
         };
-        assert_eq!(answer(0), None);
+        let many = KEPT_MAX as u64;
+        assert_eq!(answer(0, true), None);
+        assert_eq!((many + 1..3 * many).find_map(|write| answer(write, false)), None);
         replies.end(0, replies.begin(0));
         let repeat = replies.begin(0);
         assert_eq!(repeat.get(), Some(&vec![1]));
         replies.end(0, repeat);
-        let forgotten: Vec<u64> = (1..=KEPT_MAX as u64 + 5).filter_map(answer).collect();
+        let forgotten: Vec<u64> = (1..=many).filter_map(|rename| answer(rename, true)).collect();
         assert_eq!(forgotten, [0]);
-        assert_eq!(replies.0.lock().by_hash.len(), KEPT_MAX);
+        assert_eq!(replies.0.lock().by_hash.len(), 2 * KEPT_MAX);
     }
 }

@@ -107,6 +107,13 @@ fn files_of(file: &Path) -> Result<Vec<PathBuf>, Failure> {
     Ok(files)
 }
 
+/// The folders of this machine on which a file system is mounted.
+fn mount_points() -> Result<Vec<String>, Failure> {
+    const MOUNTS: &str = "/proc/self/mounts";
+    let mounts = std::fs::read(MOUNTS).map_err(|error| Failure::Refused(format!("cannot read {MOUNTS}: {error}")))?;
+    Ok(String::from_utf8_lossy(&mounts).lines().filter_map(|line| line.split(' ').nth(1)).map(syntax::unescaped).collect())
+}
+
 /// The addresses of the host names. A name that no name server knows has none.
 async fn look_up(exports: &[Export]) -> Addresses {
     let clients = exports.iter().flat_map(|export| &export.clients);
@@ -130,7 +137,7 @@ pub(crate) async fn import(file: &Path, how: &Changing) -> Result<(), Failure> {
     let addresses = look_up(&exports).await;
     let existing = records::read(&cluster(&how.remote)?, Kind::Share, "").await?;
     let existing: Vec<_> = existing.into_iter().map(|(share, _)| share).collect();
-    plan.add(exports, &addresses, &existing);
+    plan.add(exports, &addresses, &mount_points()?, &existing);
     let changed = loop {
         if plan.shares.is_empty() {
             let example = "a right line is /srv/media 10.0.0.0/24(rw). Nothing was changed";

@@ -16,6 +16,8 @@ pub(super) enum Fault {
     Option(#[from] UnknownOption),
     #[error("the option sec names no flavor that the nodes have: write sec=sys, krb5, krb5i or krb5p")]
     Flavor,
+    #[error("Linux refuses the option {0}: write it in lower case")]
+    Case(String),
 }
 
 /// The options that may differ between the flavors of one client.
@@ -55,6 +57,7 @@ impl Rights {
                     flavors.get_or_insert_default().extend(known.collect::<Vec<NfsSecurity>>());
                 }
                 ("mp" | "mountpoint", _) => {}
+                (name, _) if name.contains(char::is_uppercase) => return Err(Fault::Case(word.clone())),
                 _ => others.push(word),
             }
         }
@@ -75,7 +78,7 @@ impl Rights {
 pub(super) fn notes_on_lost_options(words: &[String]) -> impl Iterator<Item = String> {
     words.iter().filter_map(|word| {
         let consequence = match word.split('=').next()? {
-            "crossmnt" | "nohide" => "a file system below an export needs an export of its own, and with NFS 3 a mount of its own",
+            "crossmnt" | "nohide" => "with NFS 3, an export below this one needs a mount of its own",
             "mp" | "mountpoint" => "the nodes do not check that the folder is a mount point",
             "subtree_check" => "a file handle works wherever its file lies in the share",
             "no_acl" => "the ACLs of the host always bind",

@@ -101,7 +101,7 @@ fn path_below(root: Option<&String>, path: &str) -> Option<String> {
 }
 
 impl Plan {
-    pub(super) fn add(&mut self, exports: Vec<Export>, addresses: &Addresses, existing: &[Record]) {
+    pub(super) fn add(&mut self, exports: Vec<Export>, addresses: &Addresses, mount_points: &[String], existing: &[Record]) {
         let mut by_path: BTreeMap<String, Vec<Client>> = BTreeMap::new();
         for Export { path, clients } in exports {
             by_path.entry(path).or_default().extend(clients);
@@ -135,7 +135,10 @@ impl Plan {
                 None => {}
             }
             let before = imported_before.get(path);
-            if let Some(mut keys) = self.unless_left_out(path, keys_for(clients, addresses, &mut notes)) {
+            let obstacle = obstacle_in_path(path)
+                .or_else(|| obstacle_below(path, &by_path, mount_points))
+                .or_else(|| obstacle_in_share(before?));
+            if let Some(mut keys) = self.unless_left_out(path, obstacle, keys_for(clients, addresses, &mut notes)) {
                 let name = before.map_or_else(|| taken.free_name(path), |share| share.name.clone());
                 paths.extend(before.iter().flat_map(|share| share.list(key::NFS_PATH)).cloned());
                 keys.insert("name".to_owned(), name.clone().into());
@@ -152,15 +155,37 @@ impl Plan {
     }
 
     /// Returns the keys, or notes why the export is left out.
-    fn unless_left_out(&mut self, path: &str, keys: Option<Table>) -> Option<Table> {
-        let why = if path.contains([',', ';']) || path.contains("%U") || path.contains("%D") {
-            "a comma, a semicolon, %U or %D would mean something else in a share's keys: rename the folder"
-        } else if keys.is_none() {
-            "none of its clients can be carried over"
-        } else {
+    fn unless_left_out(&mut self, path: &str, obstacle: Option<String>, keys: Option<Table>) -> Option<Table> {
+        if obstacle.is_none() && keys.is_some() {
             return keys;
-        };
-        self.left_out.push(Note { export: path.to_owned(), text: why.to_owned() });
+        }
+        let text = obstacle.unwrap_or_else(|| "none of its clients can be carried over".to_owned());
+        self.left_out.push(Note { export: path.to_owned(), text });
         None
     }
+}
+
+fn obstacle_in_path(path: &str) -> Option<String> {
+    let is_ambiguous = path.contains([',', ';']) || path.contains("%U") || path.contains("%D");
+    is_ambiguous.then(|| "a comma, a semicolon, %U or %D would mean something else in a share's keys: rename the folder".to_owned())
+}
+
+/// A share shows each file system below its folder, under its own rules. Linux does that only with
+/// `crossmnt`, and only for a file system without an export of its own.
+fn obstacle_below(path: &str, exports: &BTreeMap<String, Vec<Client>>, mount_points: &[String]) -> Option<String> {
+    let has_crossmnt =
+        |client: &Client| client.options.iter().rfind(|word| word.ends_with("crossmnt")).is_some_and(|word| word == "crossmnt");
+    let crosses = exports.get(path)?.iter().all(has_crossmnt);
+    let has_export = |point: &str| exports.keys().any(|export| Path::new(export).starts_with(point));
+    let mut below = mount_points.iter().filter(|point| *point != path && Path::new(point).starts_with(path));
+    let point = below.find(|point| !crosses || has_export(point))?;
+    Some(format!(
+        "its clients would get more than before on the file system at {point}: unmount that, or export only the folders beside it"
+    ))
+}
+
+fn obstacle_in_share(share: &Record) -> Option<String> {
+    let ignores_modes = share.text(key::PERMISSIONS) != Some("unix");
+    ignores_modes
+        .then(|| format!("{share} has that path, and modes do not protect its files: set permissions=unix, or remove its nfs_path"))
 }

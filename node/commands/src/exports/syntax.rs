@@ -27,6 +27,8 @@ struct Line {
     word: String,
     is_in_quotes: bool,
     is_in_parentheses: bool,
+    /// A slip because of which Linux gives the line's clients less than it seems to.
+    slip: Option<&'static str>,
 }
 
 impl Line {
@@ -38,6 +40,9 @@ impl Line {
 
     /// Adds a line of the file. True if a backslash continues it.
     fn add(&mut self, text: &str) -> bool {
+        if text.trim_end().ends_with('\\') && !text.ends_with('\\') && !text.contains('#') {
+            self.slip = Some("a space follows the backslash, so Linux does not continue the line");
+        }
         let text = text.trim_end();
         let continued = text.strip_suffix('\\');
         for character in continued.unwrap_or(text).chars().chain([' ']) {
@@ -50,7 +55,9 @@ impl Line {
                     self.is_in_parentheses = character == '(';
                     self.word.push(character);
                 }
-                _ if character.is_whitespace() && self.is_in_parentheses => self.word.push(','),
+                _ if character.is_whitespace() && self.is_in_parentheses => {
+                    self.slip = Some("the options have a space, so Linux refuses them");
+                }
                 _ if character.is_whitespace() => self.end_word(),
                 _ => self.word.push(character),
             }
@@ -60,7 +67,7 @@ impl Line {
 }
 
 /// Replaces each backslash with three octal digits by its byte.
-fn unescaped(word: &str) -> String {
+pub(super) fn unescaped(word: &str) -> String {
     let mut bytes = Vec::new();
     let mut rest = word.as_bytes();
     while let [first, after @ ..] = rest {
@@ -98,6 +105,16 @@ fn lines_of(text: &str) -> Vec<Line> {
         if !(is_continued || is_indented_client && follows_path) {
             lines.push(Line { number: index + 1, ..Line::default() });
         }
+        if let Some(line) = lines.last_mut()
+            && !is_continued
+            && is_indented_client
+            && follows_path
+            && text.contains('(')
+            && !text.trim_start().starts_with('#')
+            && !is_printed_client(text)
+        {
+            line.slip = Some("the path's line lacks a backslash, so Linux ignores the next one");
+        }
         let text = with_quoted_path(text, texts.get(index + 1).copied());
         is_continued = lines.last_mut().is_some_and(|line| line.add(&text));
     }
@@ -105,11 +122,11 @@ fn lines_of(text: &str) -> Vec<Line> {
 }
 
 fn options_in(text: &str) -> Vec<String> {
-    text.split(',').filter(|word| !word.is_empty()).map(str::to_ascii_lowercase).collect()
+    text.split(',').filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
 
 fn clients_in(words: &[String]) -> Vec<Client> {
-    let mut defaults = Vec::new();
+    let mut defaults: Vec<String> = Vec::new();
     let mut clients = Vec::new();
     for word in words {
         if let Some(options) = word.strip_prefix('-') {
@@ -119,7 +136,10 @@ fn clients_in(words: &[String]) -> Vec<Client> {
         // A stray comma between two clients must not become a rule for all machines.
         let word = word.trim_matches(',');
         let (name, options) = word.split_once('(').unwrap_or((word, ""));
-        let options = [defaults.clone(), options_in(options.trim_end_matches(')'))].concat();
+        // On Linux, a flavor in the defaults keeps the limits that it has there. Its repetition tells
+        // the reader of the options so.
+        let flavor = defaults.iter().rfind(|option| option.starts_with("sec=")).cloned();
+        let options = [defaults.clone(), Vec::from_iter(flavor), options_in(options.trim_end_matches(')'))].concat();
         if !word.is_empty() {
             clients.push(Client { name: name.to_owned(), options });
         }
@@ -138,6 +158,8 @@ pub(super) fn read(text: &str, file: &str, left_out: &mut Vec<Note>) -> Vec<Expo
         let Some((path, clients)) = line.words.split_first() else { continue };
         let fault = if line.is_in_quotes || line.is_in_parentheses {
             "a quote or a parenthesis is not closed".to_owned()
+        } else if let Some(slip) = line.slip {
+            slip.to_owned()
         } else if path.starts_with('/') {
             let names: Vec<String> = path.split('/').filter(|name| !name.is_empty() && *name != ".").map(unescaped).collect();
             exports.push(Export { path: format!("/{}", names.join("/")), clients: clients_in(clients) });

@@ -8,7 +8,7 @@ fn plan_beside(text: &str, existing: &[Record]) -> Plan {
     let mut plan = Plan::default();
     let exports = syntax::read(text, "exports", &mut plan.left_out);
     let addresses = [("web.example.net".to_owned(), BTreeSet::from([[10, 0, 0, 7].into()]))].into();
-    plan.add(exports, &addresses, existing);
+    plan.add(exports, &addresses, &["/".to_owned(), "/tank".to_owned(), "/tank/private".to_owned()], existing);
     plan
 }
 
@@ -41,8 +41,8 @@ fn a_client_only_reads_from_a_privileged_port_unless_the_file_says_more() {
 fn all_ways_to_write_an_export_give_the_same_share() {
     let same = [
         "\"/srv/my media\" 10.0.0.0/24(rw) web.example.net(rw)",
-        "# media\r\n\r\n/srv/my\\040media/ -rw,sync \\\r\n   10.0.0.0/24 \\ \r\n\tweb.example.net # all of them\r\n",
-        "/srv/my\\040media 10.0.0.0/24(RW, sync)\n/srv//my\\040media web.example.net(ro,rw)",
+        "# media\r\n\r\n/srv/my\\040media/ -rw,sync \\\r\n   10.0.0.0/24 \\\r\n\tweb.example.net # all of them\r\n",
+        "/srv/my\\040media 10.0.0.0/24(rw,sync)\n/srv//my\\040media web.example.net(ro,rw)",
         "/srv/my media \tweb.example.net(sync,wdelay,hide,sec=sys,rw,secure,root_squash,no_all_squash)\n\
          /srv/my media\n\t\t10.0.0.0/24(sync,wdelay,hide,no_subtree_check,sec=sys,rw,secure,root_squash,no_all_squash)\n",
     ];
@@ -67,7 +67,10 @@ fn no_machine_gets_more_than_linux_gives_it() {
     assert_eq!(networks("10.0.0.0/24(sec=krb5,rw,no_root_squash,sec=sys,ro,root_squash)"), "10.0.0.0/24(ro)");
     assert_eq!(networks("10.0.0.0/24(sec=sys,ro,sec=krb5,rw)"), "10.0.0.0/24(ro)");
     assert_eq!(networks("gone.example.net(rw) 10.0.1.0/24(ro,insecure) 10.0.0.0/16(rw)"), "");
-    assert_eq!(networks("10.0.0.7(ro)(rw)"), "");
+    assert_eq!(networks("-sec=sys 10.0.0.7(rw,no_root_squash)"), "10.0.0.7/32(ro)");
+    for refused_by_linux in ["10.0.0.7(ro)(rw)", "10.0.0.7(RW)", "10.0.0.7(rw, sync)", "\\ \n10.0.0.7(rw)", "\n  10.0.0.7(rw)"] {
+        assert_eq!(networks(refused_by_linux), "", "{refused_by_linux}");
+    }
     assert_eq!(networks("10.0.0.7(rw), 10.0.0.8(rw)"), "10.0.0.7/32 10.0.0.8/32");
 }
 
@@ -100,7 +103,11 @@ fn exports_below_the_root_of_nfs_4_keep_both_paths() {
 #[test]
 fn an_import_replaces_no_other_share_and_keeps_later_changes_of_its_own() {
     let other = Record::new(Kind::Share, "Media").with("path", "/tank/media");
-    let own = Record::new(Kind::Share, "mine").with("path", "/ceph/work").with("nfs_path", "/srv/work").with("audit", true);
+    let own = Record::new(Kind::Share, "mine")
+        .with("permissions", "unix")
+        .with("path", "/ceph/work")
+        .with("nfs_path", "/srv/work")
+        .with("audit", true);
     let plan = plan_beside("/srv/media *\n/srv/work 10.0.0.0/24(rw)", &[other, own]);
     assert_eq!(plan.shares[0].name, "srv-media");
     let keys = &plan.shares[1].keys;
@@ -113,4 +120,17 @@ fn a_short_path_of_an_earlier_import_leads_no_export_to_that_folder() {
     let mut earlier = Record::new(Kind::Share, "home").with("path", "/export/home");
     earlier.set_list("nfs_path", vec!["/export/home".to_owned(), "/home".to_owned()]);
     assert_eq!(plan_beside("/home *(rw)", &[earlier]).shares[0].keys["path"].as_str(), Some("/home"));
+}
+
+#[test]
+fn an_export_is_left_out_if_its_share_would_open_a_file_system_below_it() {
+    assert_eq!(lists(&plan("/tank *(rw,crossmnt)"), "nfs_path"), ["/tank"]);
+    assert!(plan("/tank *(rw)").notes_for_people().contains("the file system at /tank/private"));
+    assert_eq!(lists(&plan("/tank *(rw,crossmnt,fsid=0)\n/tank/private *"), "nfs_path"), ["/tank/private /private"]);
+}
+
+#[test]
+fn an_export_is_left_out_if_its_share_ignores_modes() {
+    let share = Record::new(Kind::Share, "work").with("path", "/srv/work").with("nfs_path", "/srv/work");
+    assert!(plan_beside("/srv/work *(rw)", &[share]).shares.is_empty());
 }
