@@ -60,12 +60,13 @@ pub use repeats::{RepeatedChange, RepeatingClient};
 pub use rules::{ExportOptions, NfsSecurity, UnknownOption, UnknownSecurity};
 pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, UnixRules};
 #[doc(hidden)]
-pub use security::{KerberosUser, Standing};
+pub use security::{Explanation, KerberosUser, Standing, gid_of_group};
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::{Connecting, NotConnected, Share};
 #[doc(hidden)]
 pub use shares::{
-    Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Round, is_at_or_below, is_wanted, means_user,
+    Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Round, is_at_or_below, is_wanted, may_chown,
+    means_user,
 };
 pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
 #[doc(hidden)]

@@ -1,5 +1,5 @@
 //! Recognises a change of names that an SMB client repeats, while the cluster is below rule level
-//! 27 and so has no keys for requests (docs/older-clusters.md).
+//! 27 and so has no keys for requests (docs/rule-levels.md).
 //!
 //! The log never has a change that a node has answered early. So each node remembers the changes of
 //! its own clients, and a change that no living node knows is taken for one of the lost node.

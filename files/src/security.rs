@@ -10,6 +10,7 @@
 mod access;
 mod check;
 mod descriptor;
+mod explain;
 mod file;
 mod host;
 mod ids;
@@ -33,10 +34,12 @@ mod unix;
 
 pub(crate) use check::for_samba;
 pub(crate) use descriptor::Descriptor;
+pub use explain::Explanation;
 #[cfg(test)]
 use file::{allowed, keeps, of_new};
 pub(crate) use file::{take_along, with_inherited_acls};
 pub(crate) use identity::Token;
+pub use ids::gid_of_group;
 pub(crate) use ids::{Ids, OfHost};
 pub use kerberos_user::KerberosUser;
 pub(crate) use mode::OwnerChange;

@@ -50,7 +50,7 @@ use self::list::List;
 pub use self::list::ShareSource;
 pub use self::members::Member;
 pub use self::outage::{Outage, Round};
-pub(crate) use self::permissions::may_chown;
+pub use self::permissions::may_chown;
 pub use self::snapshots::{LateClient, Snapshotting};
 use crate::config::ShareConfig;
 use crate::notify::Signals;

@@ -26,7 +26,7 @@ pub use near::{ENDANGERS_DATA, NearNames, NearPool, NearShares, NearTable, near_
 pub use peers::{PeerOptions, PeerTransport};
 pub use readiness::{Readiness, Ready};
 #[doc(hidden)]
-pub use server::access::{as_administrator, caller_name};
+pub use server::access::{as_administrator, caller_name, calling_person};
 #[doc(hidden)]
 pub use server::operator_keys::operator_key;
 pub use server::{

@@ -44,9 +44,10 @@ pub use ::files::{
 };
 #[doc(hidden)]
 pub use ::files::{
-    Busy, ClusterOpen, ClusterSession, Console, ExportOptions, FenceOrders, LateChange, NfsSecurity, Outage, Rates, Round,
-    UnknownOption, budget::Parts, budget::budget_refusals, budget::host, budget::memory_in_use, budget::memory_limit,
-    budget::memory_waits, budget::network, budget::state_in_use, budget::table_room, is_at_or_below, is_wanted, means_user,
+    Busy, ClusterOpen, ClusterSession, Connecting, Console, Explanation, ExportOptions, FenceOrders, LateChange, NfsSecurity,
+    Outage, Rates, Round, UnknownOption, budget::Parts, budget::budget_refusals, budget::host, budget::memory_in_use,
+    budget::memory_limit, budget::memory_waits, budget::network, budget::state_in_use, budget::table_room, gid_of_group,
+    is_at_or_below, is_wanted, may_chown, means_user,
 };
 pub use clients::{Clients, DIALECT_NAMES};
 pub use config::Config;
@@ -71,7 +72,7 @@ pub mod files {
 
 /// The address pool: addresses that go to another node with their clients.
 pub mod pool {
-    #[doc(hidden)]
-    pub use pool::Selector;
     pub use pool::{Client, Holdings, Pool, PoolAddress, RESET_AFTER, RESET_WITHIN, check, interface_for, remove, reset};
+    #[doc(hidden)]
+    pub use pool::{Selector, listen_at_pool_address};
 }

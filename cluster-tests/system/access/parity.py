@@ -1,4 +1,4 @@
-"""SMB and NFS give each user the same answers, for random trees, permissions and keys of the share.
+"""SMB, NFS and `tenure share why` give each user the same answers, for random trees, permissions and keys of the share.
 
 The protocols differ on purpose in a few rules, which `docs/modes.md` and `docs/nfs.md` state. The
 random permissions leave those out: a file that may only be executed, and a folder that may be
@@ -118,6 +118,17 @@ def random_keys(permissions: str, chance: random.Random) -> list[str]:
     return keys
 
 
+def explained(cluster: Cluster, user: str, folder: str) -> dict[str, str]:
+    """The answers that `tenure share why` predicts for some of the requests in a folder."""
+
+    def verdicts(path: str) -> dict[str, str]:
+        answer = cluster.json("share", "why", f"data/{path}", "--user", user)
+        return {one["action"]: "OK" if one["verdict"] == "yes" else one["reason"] for one in answer["verdicts"]}
+
+    file, last, itself = verdicts(f"{folder}/file"), verdicts(f"{folder}/last"), verdicts(folder)
+    return {"read": file["read"], "write": file["write"], "remove": last["delete"], "list": itself["read"], "create": itself["write"]}
+
+
 def compare(permissions: str) -> None:
     with Cluster(user=AS_ROOT) as cluster:
         cluster.form()
@@ -136,8 +147,9 @@ def compare(permissions: str) -> None:
             cluster.do("share", "set", "data", "comment=", *keys)
             for user in USERS:
                 pair = Pair(user)
+                predicted = explained(cluster, user, f"{seed}-{user}-smb/inner")
                 for request, ways in pair.ways(f"{seed}-{user}-smb/inner", f"data/{seed}-{user}-nfs/inner").items():
-                    answers = [outcome(way) for way in ways]
+                    answers = [outcome(way) for way in ways] + ([predicted[request]] if request in predicted else [])
                     seen.add((request, answers[0] == "OK"))
                     if len({answer == "OK" for answer in answers}) > 1:
                         wrong.append(f"seed {seed}, {keys}: {user}, {request}: {answers}")

@@ -254,6 +254,14 @@ def check_administrators_see_and_close_the_files_of_all_nodes() -> None:
         for name in ("administrator", r"EXAMPLE\Administrator", "Administrator@example.test"):
             assert web.log_on(name, PASSWORD), name
 
+        cluster.do("server", "set", r"viewers=EXAMPLE\engineers")
+        viewer = Forms(cluster.host(3))
+        assert viewer.log_on(r"EXAMPLE\alice", PASSWORD) and not viewer.log_on(r"EXAMPLE\bob", PASSWORD)
+        equal(viewer.send("/groups", {"action": "add", "kind": "group", "name": "new"}), 403)
+        cluster.open_share("drawings", r"allow=EXAMPLE\engineers")
+        has(cluster.do("share", "why", "drawings", "--user", r"EXAMPLE\alice"), "read    yes")
+        has(cluster.do("share", "why", "drawings", "--user", r"EXAMPLE\bob"), "read    no", r"admit only EXAMPLE\engineers")
+
         cluster.do("domain", "set", r"administrators=EXAMPLE\engineers")
         assert not web.is_logged_on() and web.log_on(r"EXAMPLE\alice", PASSWORD)
         equal(["ACCESS_DENIED" in rpc("netsessenum", user) for user in (ALICE, BOB, ADMINISTRATOR)], [False, True, True])

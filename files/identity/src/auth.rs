@@ -25,7 +25,7 @@ use std::fmt;
 
 pub use acceptor::{Acceptor, TOKEN_BYTES_MAX};
 #[doc(hidden)]
-pub use administrator::{Administrator, LogonRefusal};
+pub use administrator::{Administrator, LogonRefusal, PageRole};
 pub use kerberos::check_keytab;
 #[doc(hidden)]
 pub use kerberos::gss::{GssKey, GssLogon, TicketRefused, user_digest};

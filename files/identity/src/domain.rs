@@ -6,6 +6,7 @@ mod check;
 pub mod controller;
 mod files;
 mod forest;
+mod groups;
 #[doc(hidden)]
 pub mod idmap;
 mod keytab;

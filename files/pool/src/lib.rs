@@ -71,6 +71,21 @@ pub fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
+/// A listener on an address of the pool, with the port of the listener at `own`. None if that one
+/// already takes the address's connections.
+#[doc(hidden)]
+pub fn listen_at_pool_address(ip: IpAddr, own: SocketAddr) -> std::io::Result<Option<TcpListener>> {
+    if own.ip().is_unspecified() && (own.is_ipv6() || ip.is_ipv4()) {
+        return Ok(None);
+    }
+    let socket = if ip.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(true)?;
+    // It listens before the address is there, so that no client is refused.
+    rustix::net::sockopt::set_ip_freebind(&socket, true)?;
+    socket.bind(SocketAddr::new(ip, own.port()))?;
+    socket.listen(BACKLOG).map(Some)
+}
+
 /// The pool of one node. It may have no addresses.
 #[derive(Debug)]
 pub struct Pool {

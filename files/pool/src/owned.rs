@@ -1,15 +1,12 @@
 //! One address for as long as this node has it: its listener, its lifetime in the kernel, and its announcements.
 
 use std::io;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use files::Service;
 use nix::sys::socket::LinkAddr;
-use rustix::net::sockopt;
 use tenure_sdk::Fence;
-use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::block_in_place;
 use tokio::time::{sleep, timeout};
 
@@ -37,7 +34,7 @@ impl OwnedAddress {
     /// Answers for the address until the handover begins or an error occurs. When it returns, the address is not on the machine.
     pub(super) async fn run(self, listeners: Listeners) -> io::Result<()> {
         let (ip, Handover { leaving, serving, .. }) = (self.address.ip, &self.handover);
-        let listener = self.listen(listeners.address)?;
+        let listener = super::listen_at_pool_address(ip, listeners.address)?;
         self.pool.holdings.send_modify(|holdings| drop(holdings.held.insert(ip, (self.address.clone(), self.handover.clone()))));
         let accept = async {
             match listener {
@@ -66,20 +63,6 @@ impl OwnedAddress {
             holdings.given_up.insert(ip);
         });
         ended
-    }
-
-    /// A listener on the address, unless the server's own takes its connections.
-    fn listen(&self, own: SocketAddr) -> io::Result<Option<TcpListener>> {
-        let ip = self.address.ip;
-        if own.ip().is_unspecified() && (own.is_ipv6() || ip.is_ipv4()) {
-            return Ok(None);
-        }
-        let socket = if ip.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-        socket.set_reuseaddr(true)?;
-        // It listens before the address is there, so that no client is refused.
-        sockopt::set_ip_freebind(&socket, true)?;
-        socket.bind(SocketAddr::new(ip, own.port()))?;
-        socket.listen(super::BACKLOG).map(Some)
     }
 
     /// Adds the address, and renews it with each renewal of the life.

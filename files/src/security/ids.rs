@@ -44,6 +44,15 @@ pub(super) fn own_ids(ids: &[UnixId]) -> &[UnixId] {
     if ids.first().is_some_and(|id| id.is_user()) { &ids[..1] } else { ids }
 }
 
+/// The gid of a group of the catalog or the domain. None if it has none.
+pub async fn gid_of_group(accounts: Accounts<'_>, group: Sid) -> Result<Option<u32>, String> {
+    let ids = Ids::new(accounts);
+    let mut mapped = ids.known([group.clone()]);
+    ids.complete(&mut mapped).await?;
+    let own = mapped.get(&group).and_then(|ids| ids.first());
+    Ok(own.filter(|id| !id.is_user()).map(|id| id.number()))
+}
+
 impl Ids {
     pub(crate) fn new(accounts: Accounts<'_>) -> Ids {
         Ids { names: accounts.names.clone(), users: accounts.users.clone(), domain: accounts.domain.cloned() }

@@ -61,7 +61,7 @@ fn ignored(share: &ShareSpec, within: Duration) -> storage::Result<Option<String
 
 /// True if this process can change a file's owner, and still change that file. FUSE daemons look at
 /// the uid, and not at capabilities.
-pub(crate) fn may_chown() -> bool {
+pub fn may_chown() -> bool {
     static MAY: LazyLock<bool> = LazyLock::new(|| {
         let needed = CapabilitySet::CHOWN | CapabilitySet::DAC_OVERRIDE | CapabilitySet::FOWNER | CapabilitySet::FSETID;
         rustix::process::geteuid().is_root() && rustix::thread::capabilities(None).is_ok_and(|own| own.effective.contains(needed))

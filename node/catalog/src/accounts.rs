@@ -17,7 +17,7 @@ use super::{Draft, Kind, Record, Refusal, from_hex, hex, key, quoted};
 /// The null SID (MS-DTYP 2.4.2.4), which no user has.
 pub(super) const NOBODY: &str = "S-1-0-0";
 /// The group that needs no record, and its SID.
-pub(super) const ADMINISTRATORS: (&str, &str) = ("administrators", "S-1-5-32-544");
+pub const ADMINISTRATORS: (&str, &str) = ("administrators", "S-1-5-32-544");
 /// Pairs of share keys. The first restricts an account. The second keeps that restriction for the
 /// account's Unix id, and admits nobody.
 pub(super) const RESTRICTIONS: [(&Key, &Key); 3] =
@@ -52,6 +52,7 @@ impl Draft {
         let only = if let [only] = removed { only.name.as_str() } else { "" };
         for (kind, keys, names, text) in [
             (Kind::Share, &LISTS.map(|key| key.name)[..], names_of(&[Kind::User, Kind::Group]), ""),
+            (Kind::Server, &[key::VIEWERS.name], names_of(&[Kind::User, Kind::Group]), ""),
             (Kind::User, &["groups"], names_of(&[Kind::Group]), only),
         ] {
             if names.is_empty() || described.contains(&kind) {
@@ -104,13 +105,24 @@ impl Draft {
         self.index_sids()
     }
 
-    /// Ends the browser logons of users who are removed, are disabled or lose a group. Otherwise a
-    /// cookie would work again once its user has the role back.
+    /// Ends the browser logons of users who are removed or disabled, lose a group or get a new
+    /// password. Otherwise a cookie would work again once the change is taken back.
     fn end_web_logons(&mut self) {
+        let server = self.single(Kind::Server);
+        let has_lost_viewer = Record::single(&self.base, Kind::Server)
+            .list(key::VIEWERS)
+            .iter()
+            .any(|name| !server.list(key::VIEWERS).contains(name));
         for logon in self.all(Kind::WebLogon) {
+            // The catalog does not know through which entry a user of the domain is a viewer.
+            if has_lost_viewer && logon.flag(key::ONLY_VIEWS) {
+                self.delete(Kind::WebLogon, &logon.name);
+            }
             let Some(before) = logon.text("user").and_then(|name| Record::find(&self.base, Kind::User, name)) else { continue };
             let has_lost_group = |now: &Record| before.list("groups").iter().any(|group| !now.list("groups").contains(group));
-            if self.get(Kind::User, &before.name).is_none_or(|now| now.flag(key::DISABLED) || has_lost_group(&now)) {
+            let has_new_password = |now: &Record| now.text("password_hash") != before.text("password_hash");
+            let now = self.get(Kind::User, &before.name);
+            if now.is_none_or(|now| now.flag(key::DISABLED) || has_lost_group(&now) || has_new_password(&now)) {
                 self.delete(Kind::WebLogon, &logon.name);
             }
         }

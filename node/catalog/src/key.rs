@@ -9,7 +9,7 @@ use lease::{
     UNIX_FILES_SINCE,
 };
 
-use super::{GUARDS_SINCE, Type};
+use super::{GUARDS_SINCE, HELP_DESK_SINCE, Type};
 
 /// A key of a record. It derefs to its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -171,6 +171,8 @@ pub const DISABLED: &Flag = &Flag::new("disabled", false, DISABLED_USERS_SINCE);
 pub const PROBE: &Flag = &Flag::new("probe", true, 0);
 /// Of the server.
 pub const UNKNOWN_USERS_AS_GUESTS: &Flag = &Flag::new("unknown_users_as_guests", false, 0);
+/// Of the server: these users and groups may read the pages in the browser.
+pub const VIEWERS: &Key = &Key::new("viewers", Type::Names, HELP_DESK_SINCE);
 /// Of the domain.
 pub const WINBIND: &Flag = &Flag::new("winbind", false, 0);
 /// Of the domain.
@@ -181,5 +183,7 @@ pub const LITERAL_PATH: &Flag = &Flag::new("literal_path", false, 0);
 pub const FILES_IMPORTED: &Flag = &Flag::new("files_imported", false, 0);
 /// Of the authority: its rotation goes past the first step.
 pub const PROCEEDS: &Flag = &Flag::new("proceeds", false, 0);
+/// Of a logon in a browser: its user has logged on as a viewer.
+pub const ONLY_VIEWS: &Flag = &Flag::new("only_views", false, 0);
 /// Of a newcomer: the leader has made it a member.
 pub const ADDED: &Flag = &Flag::new("added", false, 0);

@@ -134,8 +134,13 @@ const OF_USER: &[(&str, Type)] = &[
 /// The users store their groups, so `members` is only a way to change them.
 const OF_GROUP: &[(&str, Type)] = &[("sid", Type::Sid), ("gid", Type::UnixId), ("members", Type::Names)];
 const OF_ADDRESS: &[(&str, Type)] = &[("interface", Type::Interface), key::PROBE.item()];
-const OF_SERVER: &[(&str, Type)] =
-    &[key::ENCRYPT.item(), key::PREFER_ENCRYPTION.item(), ("min_dialect", Type::Dialect), key::UNKNOWN_USERS_AS_GUESTS.item()];
+const OF_SERVER: &[(&str, Type)] = &[
+    key::ENCRYPT.item(),
+    key::PREFER_ENCRYPTION.item(),
+    ("min_dialect", Type::Dialect),
+    key::UNKNOWN_USERS_AS_GUESTS.item(),
+    (key::VIEWERS.name, key::VIEWERS.of_type),
+];
 const OF_DOMAIN: &[(&str, Type)] = &[
     ("keytab", Type::Keytab),
     ("controllers", Type::Hosts),

@@ -22,8 +22,10 @@ mod members;
 mod nesting;
 mod permissions;
 pub mod plan;
+mod purpose;
 mod record;
 mod retention;
+mod roles;
 mod shares;
 mod slips;
 mod snapshots;
@@ -36,7 +38,7 @@ mod vacated;
 mod values;
 
 pub use self::shares::{address_of, needed_level, overlap, server_rules, share_spec};
-pub use accounts::{Accounts, user_record};
+pub use accounts::{ADMINISTRATORS, Accounts, user_record};
 pub use computer::{account, account_in, account_record, staged_account};
 pub use difference::{ChangedValues, changed_values, differences};
 pub use domain::{keytab, password_every, sid_map};
@@ -45,8 +47,10 @@ pub use exports::WORLD;
 pub use idmap::{HostIds, OWN_DOMAIN, id_map};
 pub use keys::{Kind, Type};
 pub use nesting::folder_of;
+pub use purpose::Purpose;
 pub use record::Record;
 pub use retention::snapshots_to_keep;
+pub use roles::viewer_sids;
 pub use snapshots::{Schedule, meets, snapshot_folder};
 pub use suggestion::nearest;
 pub use text::{invisible_character, printable, quoted};
@@ -55,6 +59,9 @@ pub use values::{dialect, from_hex, hex, network};
 
 /// Nodes that know this rule level heed revoked certificates and rate limits.
 pub const GUARDS_SINCE: u32 = lease::FENCING_SINCE;
+
+/// Nodes that know this rule level have the calls of `help_desk.proto`, and admit viewers.
+pub const HELP_DESK_SINCE: u32 = lease::NFS3_SINCE;
 
 /// Why a change was refused, as a sentence for operators. It never has a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -35,14 +35,25 @@ pub(super) fn listed(share: &Record) -> impl Iterator<Item = &String> {
     LISTS.into_iter().flat_map(|key| share.list(key))
 }
 
+/// The names in a share's lists, or the server's viewers.
+fn named_accounts(record: &Record) -> impl Iterator<Item = &String> {
+    listed(record).chain(record.list(key::VIEWERS))
+}
+
 impl Draft {
     fn is_foreign(&self, name: &str) -> bool {
         name.parse::<Sid>().is_err() && self.account(name).is_none()
     }
 
+    /// The written records that can name accounts of the catalog and of the domain side by side.
+    fn written_with_names(&self) -> impl Iterator<Item = &Record> {
+        self.written(Kind::Share).chain(self.written(Kind::Server))
+    }
+
     /// The names in the records' lists that a node has to look up: those of the domain, of a file of users, and well-known ones.
     pub fn foreign_names(&self) -> BTreeSet<String> {
-        let unresolved = self.written(Kind::Share).flat_map(|share| listed(share).filter(|name| resolved(share, name).is_none()));
+        let unresolved =
+            self.written_with_names().flat_map(|record| named_accounts(record).filter(|name| resolved(record, name).is_none()));
         let is_removed = |name: &str| [Kind::User, Kind::Group].iter().any(|kind| self.base.get(kind.place(name)).is_some());
         unresolved
             .filter(|name| self.is_foreign(name) && !is_removed(name))
@@ -52,13 +63,13 @@ impl Draft {
             .collect()
     }
 
-    /// Stores the SIDs of those names with the shares and the domain.
+    /// Stores the SIDs of those names with the shares, the server and the domain.
     pub fn resolve(&mut self, found: &BTreeMap<String, Sid>) -> Result<(), Refusal> {
-        for mut share in self.written(Kind::Share).cloned().collect::<Vec<_>>() {
+        for mut share in self.written_with_names().cloned().collect::<Vec<_>>() {
             let mut pairs = BTreeSet::new();
             // A name keeps the SID that it has got, even beside a namesake in the catalog.
             let has_namesake = |name: &str| self.account(name).is_some_and(|account| names_somebody_else(&share, &account));
-            for name in listed(&share).filter(|name| self.is_foreign(name) || has_namesake(name)) {
+            for name in named_accounts(&share).filter(|name| self.is_foreign(name) || has_namesake(name)) {
                 let pair = resolved(&share, name).cloned().or_else(|| Some(format!("{name}={}", found.get(name)?)));
                 pairs.insert(pair.ok_or_else(|| {
                     Refusal::Conflict(format!(
@@ -80,8 +91,10 @@ impl Draft {
         if self.written(Kind::User).chain(self.written(Kind::Group)).next().is_none() {
             return Ok(());
         }
-        for record in self.all_with(Kind::Share, "resolved").into_iter().chain(self.get(Kind::Domain, "")) {
-            let accounts = listed(&record).chain(record.list("administrators")).filter_map(|name| self.account(name));
+        for record in
+            self.all_with(Kind::Share, "resolved").into_iter().chain(self.get(Kind::Domain, "")).chain(self.get(Kind::Server, ""))
+        {
+            let accounts = named_accounts(&record).chain(record.list("administrators")).filter_map(|name| self.account(name));
             let mut new = accounts.filter(|account| {
                 Record::find(&self.base, account.kind, &account.name).is_none_or(|old| old.text("sid") != account.text("sid"))
             });
@@ -164,7 +177,7 @@ impl Draft {
 
 /// A key of a record that nodes below a rule level would ignore, with that level.
 pub fn needed_level(record: &Record) -> Option<(&'static str, u32)> {
-    let keys = key::ALL.iter().copied().chain([key::DISABLED.key()]);
+    let keys = key::ALL.iter().copied().chain([key::DISABLED.key(), key::VIEWERS]);
     let of_keys = keys.filter(|key| key.since > 0 && record.text(key).is_some()).map(|key| (key.name, key.since));
     let has_lists =
         record.text(key::NFS).is_some() && [key::ALLOW, key::READ, key::DENY].iter().any(|key| record.text(key).is_some());

@@ -9,9 +9,17 @@ pub fn invisible_character(line: &str) -> Option<String> {
     Some(format!("the line has a character that cannot be seen (U+{:04X}): type it again", u32::from(unseen)))
 }
 
-/// Escapes control characters, with which a name that a user has chosen could steer the terminal.
+/// True for the characters that reverse the text after them, so that `gpj.exe` shows as `exe.jpg`.
+fn changes_direction(character: char) -> bool {
+    matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Escapes the characters with which a user's name for a file could steer the terminal, or pass for
+/// another name.
 pub fn printable(text: &str) -> String {
-    text.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
+    text.chars()
+        .map(|c| if c.is_control() || changes_direction(c) { c.escape_default().to_string() } else { c.to_string() })
+        .collect()
 }
 
 /// A name or a value in a message: in quotes, with control characters escaped, and cut if it is long.

@@ -153,29 +153,64 @@ pub async fn make_change(cluster: &Admin, change: Change, dry_run: bool) -> Resu
 
 /// Makes a change through any node. It is repeated under one id, so the loss of a node or of the leader does not make it twice.
 pub async fn submit(cluster: &Admin, edit: Edit, manner: Manner) -> Result<Changed, Failure> {
-    let dry_run = matches!(manner, Manner::DryRun);
-    let (change, undo) = match edit {
-        Edit::Change(change) => (Some(change), 0),
-        Edit::Undo(number) => (None, number),
-    };
-    let change = Some(pb::ChangeCatalogRequest { id: rand::random_range(1..=u64::MAX), dry_run, change });
-    let mut request = pb::ChangeWithPlanRequest { change, undo, asks_first: matches!(manner, Manner::AskingFirst(_)), consent: 0 };
+    let mut request = request_for(edit, manner);
     let patient = cluster.clone().within(CHANGE_WITHIN);
     loop {
         let response = match cluster.repeating(|endpoint| patient.change_with_plan(endpoint, request.clone())).await {
-            Err(AdminError::Refused(why)) if undo == 0 && is_of_older_node(&why) => {
+            Err(AdminError::Refused(why)) if request.undo == 0 && is_of_older_node(&why) => {
                 return change_without_plan(cluster, request.change.unwrap_or_default(), manner).await;
             }
             response => response?,
         };
-        match manner {
-            // The node asks again if another change has altered the risks meanwhile.
-            Manner::AskingFirst(ask) if response.awaits_consent != 0 => {
-                request.consent = response.awaits_consent;
-                ask(&Changed::of(response, true).described())?;
-            }
-            Manner::DryRun | Manner::AtOnce | Manner::AskingFirst(_) => return Ok(Changed::of(response, dry_run)),
+        if let Some(changed) = settle(response, &mut request, manner)? {
+            return Ok(changed);
         }
+    }
+}
+
+/// Adds a share with the keys of a purpose, and has a node make its folder. `request` lacks the
+/// change, which adds `share`.
+pub async fn create_share(
+    cluster: &Admin,
+    share: pb::CatalogRecord,
+    mut request: pb::CreateShareRequest,
+    manner: Manner,
+) -> Result<(Changed, Vec<pb::ConnectLine>), Failure> {
+    let mut change = request_for(Edit::Change(Change::Add(share)), manner);
+    let patient = cluster.clone().within(CHANGE_WITHIN);
+    loop {
+        request.change = Some(change.clone());
+        let created = cluster.repeating(|endpoint| patient.create_share(endpoint, request.clone())).await?;
+        if let Some(changed) = settle(created.change.unwrap_or_default(), &mut change, manner)? {
+            return Ok((changed, created.connect));
+        }
+    }
+}
+
+fn request_for(edit: Edit, manner: Manner) -> pb::ChangeWithPlanRequest {
+    let (change, undo) = match edit {
+        Edit::Change(change) => (Some(change), 0),
+        Edit::Undo(number) => (None, number),
+    };
+    let dry_run = matches!(manner, Manner::DryRun);
+    let change = Some(pb::ChangeCatalogRequest { id: rand::random_range(1..=u64::MAX), dry_run, change });
+    pb::ChangeWithPlanRequest { change, undo, asks_first: matches!(manner, Manner::AskingFirst(_)), consent: 0 }
+}
+
+/// The result of a change. None if the person has just agreed to its risks, so that `request` has
+/// to be sent again. The node asks once more if another change has altered the risks meanwhile.
+fn settle(
+    response: pb::ChangeWithPlanResponse,
+    request: &mut pb::ChangeWithPlanRequest,
+    manner: Manner,
+) -> Result<Option<Changed>, Failure> {
+    match manner {
+        Manner::AskingFirst(ask) if response.awaits_consent != 0 => {
+            request.consent = response.awaits_consent;
+            ask(&Changed::of(response, true).described()).map(|()| None)
+        }
+        Manner::DryRun => Ok(Some(Changed::of(response, true))),
+        Manner::AtOnce | Manner::AskingFirst(_) => Ok(Some(Changed::of(response, false))),
     }
 }
 

@@ -9,10 +9,12 @@ mod domain;
 mod files;
 mod follow;
 mod members;
+mod new_share;
 mod plans;
 mod rates;
 mod repeats;
 pub(super) mod service;
+pub(super) mod traffic_history;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -33,6 +35,7 @@ use super::clients::Clients;
 use tokio::sync::watch;
 
 pub(super) use self::activity::SAMPLE_EVERY;
+pub(super) use self::change::ChangeOptions;
 pub(super) use self::follow::file_specs;
 use tenure_common::config::Config;
 use tenure_common::exit::Failure;

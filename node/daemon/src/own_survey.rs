@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::admin_service_server::AdminService as _;
 use tenure_common::status::ClusterReport;
@@ -40,9 +41,15 @@ impl Surveyor {
     }
 
     pub(super) async fn survey(&self) -> Result<ClusterReport, Status> {
+        self.survey_with_clients().await.map(|(report, _)| report)
+    }
+
+    /// Also returns the number of SMB sessions and NFS clients of each node that answers, by its name.
+    pub(super) async fn survey_with_clients(&self) -> Result<(ClusterReport, BTreeMap<String, u64>), Status> {
         let (own, answers) = self.answers().await?;
+        let clients = answers.shares.iter().map(|(node, summary)| (NodeId::new(*node).to_string(), summary.sessions)).collect();
         let quick = self.0.catalog.others.clone().within(UP_WITHIN);
-        Ok(report(own, &answers.with_domain(&quick, &self.addresses().await?).await))
+        Ok((report(own, &answers.with_domain(&quick, &self.addresses().await?).await), clients))
     }
 
     /// The number of reasons why the cluster is degraded. Only the leader counts them, so that a

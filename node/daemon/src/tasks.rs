@@ -2,6 +2,8 @@
 //! them.
 
 mod clients;
+mod explain;
+mod help_desk;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,10 +18,11 @@ use rpc::proto::v1::management_service_server::ManagementService;
 use rpc::proto::v1::node_task_service_server::NodeTaskService;
 use rpc::proto::v1::run_task_request::Task;
 use rpc::proto::v1::run_task_response::Done;
-use tenure_catalog::{Kind, quoted};
+use tenure_catalog::{Kind, Record, key, quoted};
 use tenure_sdk::AdminError;
 use tonic::{Code, Request, Response, Status};
 
+use self::clients::Search;
 use super::catalog::CatalogNode;
 use super::catalog::service::{Answer, Service};
 use super::clients::Clients;
@@ -29,6 +32,15 @@ use super::share_snapshots::SNAPSHOT_WITHIN;
 const STORAGE_WITHIN: Duration = Duration::from_secs(60);
 /// How long another node may take for a task that reads from the storage, or for a drain.
 const TASK_WITHIN: Duration = Duration::from_secs(70);
+
+/// The failure of a call to another node.
+fn status_of(error: AdminError) -> Status {
+    match error {
+        AdminError::Unavailable(why) => Status::unavailable(why),
+        AdminError::Unknown(why) => Status::deadline_exceeded(why),
+        AdminError::Refused(why) | AdminError::Invalid(why) => Status::failed_precondition(why),
+    }
+}
 
 fn wrong_answer() -> Status {
     Status::internal("a node has answered another task than it was given")
@@ -47,10 +59,10 @@ impl CatalogNode {
             Task::ListUsage(request) => self.own_usage(&request).await?.map(Done::Usage),
             Task::ListSnapshots(request) => self.list_own_snapshots(&request.share).await?.map(Done::Snapshots),
             Task::DeleteSnapshot(request) => self.delete_own_snapshot(&request).await?.map(Done::Deleted),
-            Task::ListOpens(request) => Some(Done::Opens(self.own_open_files(&request).await?)),
+            Task::ListOpens(request) => Some(Done::Opens(self.own_open_files(&Search::new(request, "")).await?)),
             Task::Drain(request) => {
                 // One node may drain another only for an administrator in a browser.
-                if self.applied().count(Kind::WebLogon as u8) == 0 {
+                if Record::all(&self.applied(), Kind::WebLogon).all(|logon| logon.flag(key::ONLY_VIEWS)) {
                     return Err(Status::permission_denied("no administrator is logged on in a browser"));
                 }
                 let (service, caller) = (rpc::own_admin_service(self.coordinator.clone(), &self.options), rpc::caller());
@@ -67,19 +79,21 @@ impl CatalogNode {
         if member.node == self.config.node {
             return Box::pin(self.run_own(task)).await;
         }
-        // An older node would report the unknown call to its audit log as an intrusion.
-        if self.coordinator.progress().borrow().rule_level < MANAGEMENT_SINCE
-            && self.others.status_of(&member.member.address).await.is_ok_and(|status| status.rule_level_max < MANAGEMENT_SINCE)
-        {
-            return Err(Status::unimplemented(format!("{} does not follow rule level {MANAGEMENT_SINCE} yet", member.node)));
-        }
+        self.require_level_of(member, MANAGEMENT_SINCE).await?;
         let others = self.others.clone().within(within);
-        match others.run_task(&member.member.address, pb::RunTaskRequest { task: Some(task) }).await {
-            Ok(answer) => Ok(answer.done),
-            Err(AdminError::Unavailable(why)) => Err(Status::unavailable(why)),
-            Err(AdminError::Unknown(why)) => Err(Status::deadline_exceeded(why)),
-            Err(AdminError::Refused(why) | AdminError::Invalid(why)) => Err(Status::failed_precondition(why)),
+        let answer = others.run_task(&member.member.address, pb::RunTaskRequest { task: Some(task) }).await;
+        answer.map(|answer| answer.done).map_err(status_of)
+    }
+
+    /// Fails if a member is too old for a call. It would report the unknown call to its audit log as
+    /// an intrusion.
+    async fn require_level_of(&self, member: &MemberStatus, level: u32) -> Result<(), Status> {
+        if self.coordinator.progress().borrow().rule_level < level
+            && self.others.status_of(&member.member.address).await.is_ok_and(|status| status.rule_level_max < level)
+        {
+            return Err(Status::unimplemented(format!("{} does not follow rule level {level} yet", member.node)));
         }
+        Ok(())
     }
 
     /// Has this node do a task on a share, or else the first member that serves the share.
@@ -172,7 +186,7 @@ impl ManagementService for Service {
     }
 
     async fn list_open_files(&self, request: Request<pb::ListOpenFilesRequest>) -> Answer<pb::ListOpenFilesResponse> {
-        self.0.open_files(request.into_inner()).await.map(Response::new)
+        self.0.open_files(request.into_inner(), "").await.map(Response::new)
     }
 
     async fn end_user_sessions(&self, request: Request<pb::EndUserSessionsRequest>) -> Answer<pb::EndUserSessionsResponse> {

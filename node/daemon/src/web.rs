@@ -1,6 +1,6 @@
 //! What a node says over HTTP, to browsers, probes and Prometheus. Nothing can be changed here.
 
-mod chart;
+pub(super) mod chart;
 mod files;
 mod metrics;
 pub(super) mod page;

@@ -7,16 +7,24 @@ mod actions;
 mod changes;
 mod clients;
 mod form;
+mod frame;
 mod gate;
-mod html;
+mod key_help;
+mod listing;
 mod logons;
+mod members;
+mod new_share;
+mod nodes;
 mod overview;
+mod record_form;
 mod records;
 mod settings;
 mod storage;
+mod traffic;
+mod why;
 
-use std::collections::VecDeque;
-use std::net::SocketAddr;
+use std::collections::{BTreeMap, VecDeque};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,6 +34,7 @@ use rpc::proto::v1 as pb;
 use tenure_catalog::{Kind, Record};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tonic::Status;
@@ -104,7 +113,7 @@ async fn listen(site: &Arc<Site>, record: Option<&Record>) {
         Ok((address, listener, tls)) => {
             tracing::info!(target: "tenure::serve::web_admin", %address, "serving administration in the browser");
             report(pb::DescribeWebAdminResponse { listen: address.to_string(), ..state });
-            http::accept(&listener, CONNECTION_LASTS, |stream, peer| serve(Arc::clone(site), tls.clone(), stream, peer)).await;
+            tokio::join!(accept(Arc::clone(site), tls.clone(), listener), listen_at_pool(site, &tls, address));
         }
         Err(why) => {
             if report(pb::DescribeWebAdminResponse { problem: why.to_string(), ..state }).problem != why.to_string() {
@@ -112,6 +121,47 @@ async fn listen(site: &Arc<Site>, record: Option<&Record>) {
             }
             sleep(RETRY_PAUSE).await;
         }
+    }
+}
+
+async fn accept(site: Arc<Site>, tls: TlsAcceptor, listener: TcpListener) {
+    http::accept(&listener, CONNECTION_LASTS, |stream, peer| serve(Arc::clone(&site), tls.clone(), stream, peer)).await;
+}
+
+/// Listens at each pool address that the node holds, unless the listener at `own` covers it.
+async fn listen_at_pool(site: &Arc<Site>, tls: &TlsAcceptor, own: SocketAddr) {
+    let Some(front) = site.node().front() else { return };
+    let mut holdings = front.pool.holdings();
+    // Dropping the set ends all its tasks.
+    let mut tasks = JoinSet::new();
+    let mut by_address = BTreeMap::<IpAddr, AbortHandle>::new();
+    loop {
+        let held: Vec<IpAddr> = holdings.borrow_and_update().addresses().map(|address| address.ip).collect();
+        by_address.iter().filter(|(ip, _)| !held.contains(ip)).for_each(|(_, task)| task.abort());
+        by_address.retain(|ip, _| held.contains(ip));
+        for ip in held {
+            by_address.entry(ip).or_insert_with(|| tasks.spawn(accept_at_pool_address(Arc::clone(site), tls.clone(), ip, own)));
+        }
+        while tasks.try_join_next().is_some() {}
+        if holdings.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+async fn accept_at_pool_address(site: Arc<Site>, tls: TlsAcceptor, ip: IpAddr, own: SocketAddr) {
+    let mut has_warned = false;
+    loop {
+        match smb::pool::listen_at_pool_address(ip, own) {
+            Ok(Some(listener)) => return accept(site, tls, listener).await,
+            Ok(None) => return,
+            Err(_) if has_warned => {}
+            Err(error) => {
+                tracing::warn!(target: "tenure::serve::web_admin", %ip, %error, "the pages do not answer at an address of the pool");
+                has_warned = true;
+            }
+        }
+        sleep(RETRY_PAUSE).await;
     }
 }
 

@@ -36,6 +36,7 @@ fn is_served(listener: Listener, service: &str, call: &str) -> bool {
             | "tenure.v1.CertificateService"
             | "tenure.v1.DomainService"
             | "tenure.v1.FileServerService"
+            | "tenure.v1.HelpDeskService"
             | "tenure.v1.ManagementService"
             | "tenure.v1.MembershipService"
             | "tenure.v1.PlanService"
@@ -97,6 +98,9 @@ fn looks(call: &str) -> bool {
             | "ListShareSnapshots"
             | "ListOpenFiles"
             | "DescribeWebAdmin"
+            | "ExplainAccess"
+            | "SearchOpenFiles"
+            | "ReadTrafficHistory"
     )
 }
 
@@ -126,6 +130,8 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.v1.CatalogService" => matches!(call, "ChangeCatalog" | "CreateToken") && role == Role::Admin,
         "tenure.v1.PlanService" if looks(call) => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.PlanService" => call == "ChangeWithPlan" && role == Role::Admin,
+        "tenure.v1.HelpDeskService" if looks(call) => matches!(role, Role::Admin | Role::Viewer | Role::Node(_)),
+        "tenure.v1.HelpDeskService" => call == "CreateShare" && role == Role::Admin,
         // The status page of a node shows the whole cluster.
         "tenure.v1.FileServerService" | "tenure.v1.FenceService" | "tenure.v1.TrafficService" | "tenure.v1.ManagementService"
             if looks(call) =>
@@ -192,6 +198,11 @@ pub fn caller() -> Caller {
 /// The caller's name in the audit log.
 pub fn caller_name() -> String {
     CALL.try_with(|call| Some(format!("user {}", call.person.as_ref()?))).ok().flatten().unwrap_or_else(|| caller().names())
+}
+
+/// The administrator in a browser who makes the call. None for the caller of a command.
+pub fn calling_person() -> Option<String> {
+    CALL.try_with(|call| call.person.as_deref().map(str::to_owned)).ok().flatten()
 }
 
 /// Runs work with the role admin, for an administrator whose password the node has checked.

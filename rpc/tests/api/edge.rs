@@ -296,6 +296,7 @@ async fn reflection_lists_every_service() {
         "tenure.v1.FenceService",
         "tenure.v1.FileServerService",
         "tenure.v1.FileService",
+        "tenure.v1.HelpDeskService",
         "tenure.v1.IntentService",
         "tenure.v1.LeaseService",
         "tenure.v1.ManagementService",

@@ -48,6 +48,7 @@ pub(crate) fn grammar() -> &'static Grammar {
                 "console.proto",
                 "domain.proto",
                 "fence.proto",
+                "help_desk.proto",
                 "plan.proto",
                 "rate.proto",
                 "traffic.proto",

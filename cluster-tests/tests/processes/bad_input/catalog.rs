@@ -10,6 +10,7 @@ use rpc::proto::v1::console_service_client::ConsoleServiceClient;
 use rpc::proto::v1::domain_service_client::DomainServiceClient;
 use rpc::proto::v1::fence_service_client::FenceServiceClient;
 use rpc::proto::v1::file_server_service_client::FileServerServiceClient;
+use rpc::proto::v1::help_desk_service_client::HelpDeskServiceClient;
 use rpc::proto::v1::member_service_client::MemberServiceClient;
 use rpc::proto::v1::netlogon_service_client::NetlogonServiceClient;
 use rpc::proto::v1::plan_service_client::PlanServiceClient;
@@ -56,6 +57,9 @@ async fn a_request_without_sense_is_refused_and_leaves_the_catalog_alone() -> Re
     is_refused(plans.change_with_plan(v1::ChangeWithPlanRequest::default()).await, Code::InvalidArgument, "change")?;
     let undo = v1::ChangeWithPlanRequest { change: Some(request(None)), undo: u64::MAX, ..Default::default() };
     is_refused(plans.change_with_plan(undo).await, Code::FailedPrecondition, "change")?;
+    let mut help_desk = HelpDeskServiceClient::connect(cluster.endpoint(0)).await?;
+    is_refused(help_desk.create_share(v1::CreateShareRequest::default()).await, Code::InvalidArgument, "change")?;
+    is_refused(help_desk.explain_access(v1::ExplainAccessRequest::default()).await, Code::InvalidArgument, "user")?;
     let close = v1::CloseOpenRequest { open: u64::MAX, reason: String::new() };
     let mut fences = FenceServiceClient::connect(cluster.endpoint(0)).await?;
     is_refused(fences.test_fence(v1::TestFenceRequest::default()).await, Code::InvalidArgument, "node")?;

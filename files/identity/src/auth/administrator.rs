@@ -1,5 +1,6 @@
-//! Checks an administrator's typed password, for the pages in the browser.
+//! Checks a typed password and the user's role, for the pages in the browser.
 
+use std::cmp::Reverse;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use super::kerberos::Member;
 use super::ntlm::{PasswordLogon, hmac_md5, hmac_md5_state};
 use super::{USER_NAME_CHARS_MAX, nt_hash};
 use crate::domain::{Domain, Query};
-use crate::{Accounts, Sid};
+use crate::{Accounts, Sid, Token};
 
 /// An administrator who has proved a password.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +22,16 @@ pub struct Administrator {
     /// The fact on which the logon rests: a digest of a local user's password, or the SID that
     /// makes a user of the domain an administrator.
     pub valid_by: String,
+}
+
+/// What a user may do in the pages.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PageRole {
+    /// The user may only read.
+    Viewer,
+    /// The user may also change.
+    Administrator,
 }
 
 /// Why a logon is refused. The text is for the audit log, since it tells which users exist.
@@ -47,8 +58,15 @@ fn digest(hash: &[u8; 16]) -> String {
     format!("{:032x}", u128::from_be_bytes(hmac_md5(hash, &[b"administrator"])))
 }
 
-/// True if this SID alone makes a user of the domain an administrator.
-fn confers_role(domain: &Domain, sid: &Sid) -> bool {
+fn role_of(token: &Token, viewers: &[Sid]) -> Option<PageRole> {
+    if token.is_administrator() {
+        return Some(PageRole::Administrator);
+    }
+    viewers.iter().any(|viewer| token.is(viewer.as_bytes())).then_some(PageRole::Viewer)
+}
+
+/// The role that this SID alone gives a user of the domain.
+fn role_by_sid(domain: &Domain, sid: &Sid, viewers: &[Sid]) -> Option<PageRole> {
     let member = Member {
         sid: sid.clone(),
         domain: String::new(),
@@ -57,28 +75,47 @@ fn confers_role(domain: &Domain, sid: &Sid) -> bool {
         host_ids: Vec::new(),
         is_unknown_to_host: false,
     };
-    domain.token(Arc::new(member)).is_administrator()
+    role_of(&domain.token(Arc::new(member)), viewers)
 }
 
 impl Administrator {
     /// Checks a password. A name without a domain means the local account, if there is one.
     pub async fn log_on(accounts: Accounts<'_>, client: IpAddr, name: &str, password: &str) -> Result<Administrator, LogonRefusal> {
+        Administrator::log_on_in_any_role(accounts, client, name, password, &[]).await
+    }
+
+    /// Like [`Administrator::log_on`], but also admits the users and groups in `viewers`.
+    #[doc(hidden)]
+    pub async fn log_on_in_any_role(
+        accounts: Accounts<'_>,
+        client: IpAddr,
+        name: &str,
+        password: &str,
+        viewers: &[Sid],
+    ) -> Result<Administrator, LogonRefusal> {
         if name.is_empty() || name.chars().count() > USER_NAME_CHARS_MAX || name.contains('\0') {
             return Err(LogonRefusal::Unknown);
         }
         let typed = nt_hash(password);
         if accounts.users.account(&Query::Name { domain: String::new(), name: name.to_owned() }).is_none() {
-            return Administrator::of_domain(&accounts.domain().ok_or(LogonRefusal::Unknown)?, client, name, &typed).await;
+            let domain = accounts.domain().ok_or(LogonRefusal::Unknown)?;
+            return Administrator::of_domain(&domain, client, name, &typed, viewers).await;
         }
         let (name, hash) = accounts.users.find(name).ok_or(LogonRefusal::Unknown)?;
         // The library compares two codes in constant time.
         hmac::Mac::verify_slice(hmac_md5_state(&hash, &[]), &hmac_md5(&typed, &[])).map_err(|_| LogonRefusal::WrongPassword)?;
         Some(Administrator { name, valid_by: digest(&hash) })
-            .filter(|user| user.is_valid(accounts))
+            .filter(|user| user.role(accounts, viewers).is_some())
             .ok_or(LogonRefusal::NoAdministrator)
     }
 
-    async fn of_domain(domain: &Domain, client: IpAddr, name: &str, hash: &[u8; 16]) -> Result<Administrator, LogonRefusal> {
+    async fn of_domain(
+        domain: &Domain,
+        client: IpAddr,
+        name: &str,
+        hash: &[u8; 16],
+        viewers: &[Sid],
+    ) -> Result<Administrator, LogonRefusal> {
         let membership = domain.membership();
         let (account, node) = membership.account.as_ref().zip(membership.node.as_ref()).ok_or(LogonRefusal::Unknown)?;
         if !domain.allows_ntlm() {
@@ -91,17 +128,29 @@ impl Administrator {
         if status != 0 {
             return Err(LogonRefusal::ByDomain(if problem.is_empty() { refusal_cause(NtStatus(status)) } else { problem }));
         }
-        let mut sids = std::iter::once(&sid).chain(&groups).filter_map(|sid| Sid::decode(sid));
-        let valid_by = sids.find(|sid| confers_role(domain, sid)).ok_or(LogonRefusal::NoAdministrator)?;
+        let sids = std::iter::once(&sid).chain(&groups).filter_map(|sid| Sid::decode(sid));
+        let with_roles = sids.filter_map(|sid| Some((role_by_sid(domain, &sid, viewers)?, sid)));
+        // Of the SIDs with the highest role, the first one counts.
+        let (_, valid_by) = with_roles.min_by_key(|(role, _)| Reverse(*role)).ok_or(LogonRefusal::NoAdministrator)?;
         Ok(Administrator { name: format!("{user_domain}\\{user}"), valid_by: valid_by.to_string() })
     }
 
     /// False once the catalog has taken the role, the password or the account away.
     pub fn is_valid(&self, accounts: Accounts<'_>) -> bool {
+        self.role(accounts, &[]).is_some()
+    }
+
+    /// The user's present role. None once the catalog has taken the role, the password or the
+    /// account away.
+    #[doc(hidden)]
+    pub fn role(&self, accounts: Accounts<'_>, viewers: &[Sid]) -> Option<PageRole> {
         if let Ok(sid) = self.valid_by.parse() {
-            return accounts.domain().is_some_and(|domain| confers_role(&domain, &sid));
+            return role_by_sid(&accounts.domain()?, &sid, viewers);
         }
-        accounts.users.find(&self.name).is_some_and(|(_, hash)| digest(&hash) == self.valid_by)
-            && accounts.users.known(&self.name).is_some_and(|token| token.is_administrator())
+        let (_, hash) = accounts.users.find(&self.name)?;
+        if digest(&hash) != self.valid_by {
+            return None;
+        }
+        role_of(&accounts.users.known(&self.name)?, viewers)
     }
 }

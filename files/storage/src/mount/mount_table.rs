@@ -73,6 +73,12 @@ impl MountTable {
         Ok(all.into_iter().map(|mount| mount.point).collect())
     }
 
+    /// The folders on which something is mounted.
+    #[doc(hidden)]
+    pub fn points(&self) -> impl Iterator<Item = &Path> {
+        self.0.iter().map(|(_, _, point)| point.as_path())
+    }
+
     /// Keeps each mount's device, the folder of that device which it shows, and its place.
     fn parse(table: &[u8]) -> MountTable {
         let path = |field: &[u8]| PathBuf::from(OsString::from_vec(unescaped(field)));

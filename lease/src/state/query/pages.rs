@@ -81,6 +81,14 @@ fn first_of<T, K: Ord>(mut all: Vec<T>, most: usize, key: impl Fn(&T) -> K) -> V
     all
 }
 
+impl crate::State {
+    /// The byte-range locks on one file, held and waited for.
+    #[doc(hidden)]
+    pub fn locks_on(&self, file: &FileKey) -> Vec<LockInfo> {
+        self.file(file).into_iter().flat_map(|file| locks_of(file, (0, 0))).collect()
+    }
+}
+
 /// The locks of a file that are held, and those that are waited for.
 fn locks_of(file: &File, first: (u64, usize)) -> impl Iterator<Item = LockInfo> {
     let info = |number, part, owner, lock, waiting| {

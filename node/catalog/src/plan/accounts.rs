@@ -81,6 +81,15 @@ pub(super) fn add_settings(plan: &mut Plan, kind: Kind, before: Option<&Record>,
     let defaults = Record::new(kind, "");
     let [before, after] = [before, after].map(|record| record.unwrap_or(&defaults));
     if kind == Kind::Server {
+        for name in only_in(after, before, key::VIEWERS) {
+            plan.risk(
+                Effect::Gain,
+                format!("{} can read the pages in the browser, with the names of all open files", quoted(name)),
+            );
+        }
+        for name in only_in(before, after, key::VIEWERS) {
+            plan.step(Effect::Loss, format!("{} can no longer read the pages in the browser", quoted(name)));
+        }
         return add_server(plan, before, after);
     }
     for name in only_in(after, before, "administrators") {

@@ -24,6 +24,9 @@ pub struct FileList {
     /// Only this user's files
     #[arg(long, short, value_name = "NAME")]
     user: Option<String>,
+    /// Only files whose path contains this text, in any case
+    #[arg(long, value_name = "TEXT")]
+    find: Option<String>,
     /// Show at most this many
     #[arg(long, value_name = "N", default_value = "1000")]
     limit: usize,
@@ -57,8 +60,16 @@ pub(super) async fn run(asked: &FileList) -> Result<(), Failure> {
     let [user, below] = [&asked.user, &asked.below].map(|text| text.clone().unwrap_or_default());
     let mut request = pb::ListOpenFilesRequest { after: 0, page_size: u32::try_from(asked.limit).unwrap_or(0), user, below };
     loop {
-        let page =
-            cluster.repeating(|endpoint| patient.list_open_files(endpoint, request.clone())).await.map_err(Failure::unanswered)?;
+        // Older nodes know only the call without a text.
+        let page = match asked.find.clone() {
+            None => cluster.repeating(|endpoint| patient.list_open_files(endpoint, request.clone())).await,
+            Some(text) => {
+                let search = pb::SearchOpenFilesRequest { page: Some(request.clone()), text, is_forwarded: false };
+                let found = cluster.repeating(|endpoint| patient.search_open_files(endpoint, search.clone())).await;
+                found.map(|found| found.page.unwrap_or_default())
+            }
+        };
+        let page = page.map_err(Failure::unanswered)?;
         request.after = page.opens.last().map_or(u64::MAX, |last| last.id);
         all.opens.extend(page.opens.into_iter().map(OpenFile::of));
         all.problems.extend(page.problems);

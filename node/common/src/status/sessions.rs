@@ -80,8 +80,18 @@ impl SessionsReport {
         }
     }
 
+    /// The sessions that have waited lately, and that use this share. An empty name means any share.
+    #[must_use]
+    pub fn waiting_on(mut self, share: &str) -> SessionsReport {
+        let uses_share =
+            |session: &SessionReport| share.is_empty() || session.shares.iter().any(|own| lease::case::same(own, share));
+        self.sessions.retain(|session| uses_share(session) && TrafficReport::load(session.traffic.as_ref()) > 0.0);
+        self
+    }
+
     /// The `limit` sessions that wait the most, in that order.
-    pub(super) fn busiest(mut self, limit: usize) -> SessionsReport {
+    #[must_use]
+    pub fn busiest(mut self, limit: usize) -> SessionsReport {
         let load = |session: &SessionReport| TrafficReport::load(session.traffic.as_ref());
         self.sessions.sort_by(|one, other| load(other).total_cmp(&load(one)));
         self.more |= self.sessions.len() > limit;

@@ -16,6 +16,7 @@ use tonic::{Request, Response, Status};
 
 use super::CatalogNode;
 use super::service::{Answer, Service};
+use super::traffic_history::{self, TrafficHistory};
 
 /// The time between two samples. All nodes take them at the same seconds, so that a chart can add them up.
 pub(crate) const SAMPLE_EVERY: Duration = Duration::from_secs(2);
@@ -32,6 +33,7 @@ pub(super) struct Activity {
     shares: BTreeMap<u64, (TrafficTotals, pb::TrafficSample)>,
     /// Of all shares, oldest first.
     samples: VecDeque<pb::TrafficSample>,
+    history: TrafficHistory,
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a rate for people")]
@@ -68,6 +70,7 @@ impl CatalogNode {
             };
             let mut activity = self.activity.lock();
             let known = std::mem::take(&mut activity.shares);
+            let mut by_share = Vec::new();
             for slot in front.shares.iter() {
                 let (id, now) = (slot.config().share.get(), slot.traffic().totals());
                 let before = known.get(&id).map(|(totals, _)| *totals).unwrap_or_default();
@@ -80,12 +83,27 @@ impl CatalogNode {
                 };
                 tenure_common::status::overview::add_sample(&mut all, &sample);
                 activity.shares.insert(id, (now, sample));
+                by_share.push((id, traffic_history::between(&before, &now)));
             }
+            activity.history.record(unix_seconds, time, by_share);
             if activity.samples.len() == SAMPLES_MAX {
                 activity.samples.pop_front();
             }
             activity.samples.push_back(all);
         }
+    }
+
+    /// Carries out `ReadTrafficHistory`. The answer is empty if this node does not list the share.
+    pub(crate) fn traffic_history(&self, share: &str) -> pb::ReadTrafficHistoryResponse {
+        let Some(front) = &self.front else { return pb::ReadTrafficHistoryResponse::default() };
+        let wanted = front.shares.named(share).map(|slot| slot.config().share.get());
+        if wanted.is_none() && !share.is_empty() {
+            return pb::ReadTrafficHistoryResponse::default();
+        }
+        let activity = self.activity.lock();
+        let with_name = |(id, sums)| Some((front.shares.with_id(id)?.config().name.clone(), sums));
+        let shares = activity.history.by_share().into_iter().filter_map(with_name).collect();
+        pb::ReadTrafficHistoryResponse { periods: activity.history.periods(wanted), shares }
     }
 
     /// Carries out `DescribeFileServer`.

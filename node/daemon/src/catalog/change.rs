@@ -36,6 +36,19 @@ enum Edit {
     Undo(u64),
 }
 
+/// The consent to a plan without risks. That to a plan with risks is always odd.
+const CONSENT_WITHOUT_RISKS: u64 = 2;
+
+/// The options of a change that only the node's own code sets.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct ChangeOptions {
+    /// The change waits for consent even if its plan has no risk.
+    pub(crate) always_asks: bool,
+    /// The new share's folder is not made yet. So the node only plans the change, and does not ask
+    /// the members about it.
+    pub(crate) lacks_folder: bool,
+}
+
 async fn pause() {
     sleep(Duration::from_millis(rand::random_range(1..=PAUSE_MILLIS_MAX))).await;
 }
@@ -146,6 +159,7 @@ impl CatalogNode {
         self: &Arc<Self>,
         request: pb::ChangeWithPlanRequest,
         what: String,
+        options: ChangeOptions,
     ) -> Result<pb::ChangeWithPlanResponse, Status> {
         let pb::ChangeWithPlanRequest { change, undo, asks_first, consent } = request;
         let pb::ChangeCatalogRequest { id, dry_run, change } = change.unwrap_or_default();
@@ -155,12 +169,15 @@ impl CatalogNode {
             None => return Err(Status::invalid_argument("change: the request names none")),
         });
         let author = Author { who: rpc::caller_name(), address: rpc::caller().place(), what, time: smb::domain::now() };
+        let is_trial = dry_run || options.lacks_folder;
         let prepare = |draft: Draft| async {
             let unchanged = draft.clone();
-            let (draft, mut drafted) = self.draft(draft, Arc::clone(&edit), &author).await?;
-            let risks = if drafted.outcome.differences_count > 0 { drafted.plan.consent() } else { None };
-            drafted.awaits_consent = risks.filter(|risks| asks_first && !dry_run && *risks != consent);
-            Ok((if dry_run || drafted.awaits_consent.is_some() { unchanged } else { draft }, drafted))
+            let (draft, mut drafted) = self.draft(draft, Arc::clone(&edit), &author, options).await?;
+            if asks_first && !dry_run && drafted.outcome.differences_count > 0 {
+                let needed = drafted.plan.consent().or(options.always_asks.then_some(CONSENT_WITHOUT_RISKS));
+                drafted.awaits_consent = needed.filter(|needed| *needed != consent);
+            }
+            Ok((if is_trial || drafted.awaits_consent.is_some() { unchanged } else { draft }, drafted))
         };
         let before = self.applied();
         let (catalog, drafted) = self.transact(if id == 0 { rand::random() } else { id }, prepare).await?;
@@ -168,7 +185,7 @@ impl CatalogNode {
             || Drafted { outcome: pb::ChangeCatalogResponse { repeated: true, ..Default::default() }, ..Drafted::default() };
         let Drafted { mut outcome, shares, plan, values, number, awaits_consent } = drafted.unwrap_or_else(repeated);
         outcome.version = catalog.version();
-        let is_made = !dry_run && awaits_consent.is_none();
+        let is_made = !is_trial && awaits_consent.is_none();
         if is_made {
             aside(move || plans::audit_values(&author, &values)).await?;
             self.await_effects(&edit, [&before, &catalog], &shares, &mut outcome).await;
@@ -227,11 +244,26 @@ impl CatalogNode {
     }
 
     /// Drafts, checks and plans an operator's change.
-    async fn draft(self: &Arc<Self>, mut draft: Draft, edit: Arc<Edit>, author: &Author) -> Result<(Draft, Drafted), Status> {
+    async fn draft(
+        self: &Arc<Self>,
+        mut draft: Draft,
+        edit: Arc<Edit>,
+        author: &Author,
+        options: ChangeOptions,
+    ) -> Result<(Draft, Drafted), Status> {
         let imports = matches!(*edit, Edit::Asked(Change::ImportFiles(true))) && !draft.files_imported();
         let mut warnings = if imports { self.import_files(&mut draft).await? } else { Vec::new() };
         let node = Arc::clone(self);
-        let mut draft = aside(move || node.edit(&mut draft, &edit).map(|()| draft)).await??;
+        // An operator with a shell can always make a new administrator, so only a browser is refused.
+        let in_browser = rpc::calling_person();
+        let edited = move || {
+            node.edit(&mut draft, &edit)?;
+            if let Some(administrator) = in_browser {
+                draft.keep_an_administrator(&administrator)?;
+            }
+            Ok::<_, Refusal>(draft)
+        };
+        let mut draft = aside(edited).await??;
         if let Some(feature) = draft.needs_membership() {
             self.require_level(&feature, lease::MEMBERSHIP_SINCE).await?;
         }
@@ -263,7 +295,7 @@ impl CatalogNode {
         }
         let shares = checked.iter().filter(|record| record.kind == Kind::Share).filter_map(|share| share.parsed(key::ID)).collect();
         // An import changes nothing for the nodes.
-        if !imports && !checked.is_empty() {
+        if !imports && !options.lacks_folder && !checked.is_empty() {
             warnings.extend(self.check_with_members(checked, &draft).await?);
         }
         let outcome = pb::ChangeCatalogResponse { differences, differences_count, warnings, ..Default::default() };
@@ -292,7 +324,7 @@ impl CatalogNode {
 
     /// The SIDs of names that the domain, the file of users or Windows itself knows. It fails if
     /// the domain of a name does not answer.
-    async fn look_up_names(&self, names: BTreeSet<String>) -> Result<BTreeMap<String, Sid>, Status> {
+    pub(super) async fn look_up_names(&self, names: BTreeSet<String>) -> Result<BTreeMap<String, Sid>, Status> {
         let nobody = (smb::auth::ServerNames::new(""), smb::auth::Users::default());
         let accounts =
             self.front.as_ref().map_or(smb::Accounts { names: &nobody.0, users: &nobody.1, domain: None }, super::Front::accounts);

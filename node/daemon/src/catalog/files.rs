@@ -26,6 +26,20 @@ const FILES_WITHIN: Duration = Duration::from_secs(60);
 const IMPORT_FIRST: &str =
     "run tenure import files first, which moves the shares, users and addresses of all nodes into the catalog";
 
+/// Runs work on the folders of a change in a thread of its own, which a file system that hangs may
+/// keep. The error is for operators.
+pub(super) async fn on_own_thread<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, String> + Send + 'static,
+) -> Result<T, String> {
+    let (done, result) = tokio::sync::oneshot::channel();
+    let thread = std::thread::Builder::new().spawn(move || drop(done.send(work())));
+    thread.map_err(|error| format!("the node cannot start a thread: {error}"))?;
+    match tokio::time::timeout(FOLDERS_WITHIN, result).await {
+        Ok(Ok(result)) => result,
+        Ok(Err(_)) | Err(_) => Err("the file system of a share in the change does not answer".to_owned()),
+    }
+}
+
 impl CatalogNode {
     pub(crate) fn file_shares(&self) -> Vec<Record> {
         self.config.shares.iter().map(|(id, share)| share_record(*id, share)).collect()
@@ -89,6 +103,12 @@ impl CatalogNode {
     /// The folder of a share without symbolic links, if the catalog may name it. It blocks.
     pub(crate) fn allowed_folder(&self, path: &Path) -> Result<PathBuf, String> {
         let real = path.canonicalize().map_err(|error| format!("its folder {} cannot be used: {error}", path.display()))?;
+        self.allowed_place(path, real)
+    }
+
+    /// Like [`allowed_folder`](Self::allowed_folder), for a folder that need not exist. `real` is
+    /// its path without symbolic links.
+    pub(super) fn allowed_place(&self, path: &Path, real: PathBuf) -> Result<PathBuf, String> {
         let resolved = |path: &Path| path.canonicalize().or_else(|_| std::path::absolute(path)).unwrap_or_else(|_| path.to_owned());
         // An imported share stays where the node's own file has it. Only a root that may be meant is resolved, since another one may hang.
         let is_of_file = self.config.shares.values().any(|share| share.served.as_ref().is_some_and(|served| served.path == path));
@@ -124,14 +144,8 @@ impl CatalogNode {
 
     /// Carries out `CheckChange`.
     pub(super) async fn check_change(self: &Arc<Self>, request: pb::CheckChangeRequest) -> pb::CheckChangeResponse {
-        let (node, (done, checked)) = (Arc::clone(self), tokio::sync::oneshot::channel());
-        // On a thread of its own, which a file system that hangs may keep.
-        let checking = std::thread::Builder::new().spawn(move || drop(done.send(node.check_records(request))));
-        let refusal = match (checking, tokio::time::timeout(FOLDERS_WITHIN, checked).await) {
-            (Ok(_), Ok(Ok(checked))) => checked.err().unwrap_or_default(),
-            (Err(error), _) => format!("the node cannot start a thread: {error}"),
-            (Ok(_), _) => "the file system of a share in the change does not answer".to_owned(),
-        };
+        let node = Arc::clone(self);
+        let refusal = on_own_thread(move || node.check_records(request)).await.err().unwrap_or_default();
         pb::CheckChangeResponse { refusal, serves_smb: self.front.is_some() }
     }
 
@@ -208,6 +222,12 @@ impl CatalogNode {
         // An operator has to be able to close a share whose file system hangs or is gone.
         if stays("path") {
             return Ok(Some(self.real_paths.lock().get(&record.parsed("id").unwrap_or_default()).unwrap_or(path).clone()));
+        }
+        if before.is_none() && path.try_exists().is_ok_and(|exists| !exists) {
+            return Err(format!(
+                "its folder {} cannot be used, because it does not exist. Check that the storage is mounted there. With --mkdir the node makes the folder",
+                path.display()
+            ));
         }
         let real = self.allowed_folder(path)?;
         if !real.is_dir() {

@@ -93,6 +93,18 @@ impl CatalogNode {
         self.follow_applied().await;
     }
 
+    /// Waits until the file service follows every change that any node has answered.
+    pub(crate) async fn follow_newest(&self) -> Result<(), Status> {
+        self.newest().await?;
+        let node = self.itself.upgrade().ok_or_else(|| Status::unavailable("the node is stopping"))?;
+        // A caller that leaves must not stop the node between two steps of a change.
+        rpc::for_caller(Box::pin(async move {
+            node.follow_applied().await;
+            Ok(())
+        }))
+        .await
+    }
+
     /// Carries out `AwaitCatalog`.
     pub(super) async fn await_catalog(&self, request: pb::AwaitCatalogRequest) -> Result<pb::AwaitCatalogResponse, Status> {
         if self.applied().version() < request.version {

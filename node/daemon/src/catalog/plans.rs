@@ -12,7 +12,7 @@ use tenure_catalog::{ChangedValues, Draft, changed_values};
 use tonic::{Request, Response, Status};
 
 use super::service::{Answer, Service, described};
-use super::{CatalogNode, aside};
+use super::{CatalogNode, ChangeOptions, aside};
 
 /// A change that the node has checked and planned, but not made yet.
 #[derive(Default)]
@@ -57,22 +57,23 @@ pub(super) fn audit_values(author: &Author, changed: &[ChangedValues]) {
 impl CatalogNode {
     /// Runs a change to its end even if the caller leaves. The audit log gets it unless it is only
     /// planned.
-    pub(super) async fn change_audited(
+    pub(crate) async fn change_audited(
         self: &Arc<Self>,
         request: pb::ChangeWithPlanRequest,
+        options: ChangeOptions,
     ) -> Result<pb::ChangeWithPlanResponse, Status> {
         let asked = request.change.as_ref();
         let what = match request.undo {
             0 => described(asked.and_then(|asked| asked.change.as_ref())),
             number => format!("undo change {number}"),
         };
-        if asked.is_some_and(|asked| asked.dry_run) {
-            return self.change(request, what).await;
+        if options.lacks_folder || asked.is_some_and(|asked| asked.dry_run) {
+            return self.change(request, what, options).await;
         }
         let node = Arc::clone(self);
         rpc::for_caller(async move {
             let audit = AuditedCommand::new(&node.options.events, "")?;
-            let response = node.change(request, what.clone()).await.inspect_err(|why| audit.failed(&what, why))?;
+            let response = node.change(request, what.clone(), options).await.inspect_err(|why| audit.failed(&what, why))?;
             if response.awaits_consent == 0 {
                 audit.done(&what, None);
             }
@@ -85,7 +86,7 @@ impl CatalogNode {
 #[tonic::async_trait]
 impl PlanService for Service {
     async fn change_with_plan(&self, request: Request<pb::ChangeWithPlanRequest>) -> Answer<pb::ChangeWithPlanResponse> {
-        self.0.change_audited(request.into_inner()).await.map(Response::new)
+        self.0.change_audited(request.into_inner(), ChangeOptions::default()).await.map(Response::new)
     }
 
     async fn list_catalog_changes(&self, _: Request<pb::ListCatalogChangesRequest>) -> Answer<pb::ListCatalogChangesResponse> {

@@ -13,6 +13,7 @@ use rpc::proto::v1::change_catalog_request::Change;
 use rpc::proto::v1::console_service_server::ConsoleServiceServer;
 use rpc::proto::v1::domain_service_server::DomainServiceServer;
 use rpc::proto::v1::file_server_service_server::{FileServerService, FileServerServiceServer};
+use rpc::proto::v1::help_desk_service_server::HelpDeskServiceServer;
 use rpc::proto::v1::management_service_server::ManagementServiceServer;
 use rpc::proto::v1::member_service_server::{MemberService, MemberServiceServer};
 use rpc::proto::v1::netlogon_service_server::NetlogonServiceServer;
@@ -28,7 +29,7 @@ use tenure_catalog::{Draft, Kind, Record, Type, document, key, quoted, truth};
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
-use super::{CatalogNode, aside};
+use super::{CatalogNode, ChangeOptions, aside};
 
 /// Records in one page.
 const RECORDS_PER_PAGE: usize = 5000;
@@ -50,6 +51,7 @@ impl CatalogNode {
             .add_service(NetlogonServiceServer::new(service.clone()))
             .add_service(ConsoleServiceServer::new(service.clone()))
             .add_service(ManagementServiceServer::new(service.clone()))
+            .add_service(HelpDeskServiceServer::new(service.clone()))
             .add_service(NodeTaskServiceServer::new(service.clone()))
             .add_service(RateServiceServer::new(service.clone()))
             .add_service(BudgetServiceServer::new(service.clone()))
@@ -163,7 +165,7 @@ impl CatalogService for Service {
 
     async fn change_catalog(&self, request: Request<pb::ChangeCatalogRequest>) -> Answer<pb::ChangeCatalogResponse> {
         let request = pb::ChangeWithPlanRequest { change: Some(request.into_inner()), ..Default::default() };
-        let pb::ChangeWithPlanResponse { outcome, plan, .. } = self.0.change_audited(request).await?;
+        let pb::ChangeWithPlanResponse { outcome, plan, .. } = self.0.change_audited(request, ChangeOptions::default()).await?;
         let mut outcome = outcome.unwrap_or_default();
         outcome.warnings.extend(plan.into_iter().filter(is_warning).map(|step| step.text));
         Ok(Response::new(outcome))

@@ -12,7 +12,7 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::run_task_request::Task;
 use rpc::proto::v1::run_task_response::Done;
 use smb::{is_at_or_below, means_user};
-use tenure_catalog::quoted;
+use tenure_catalog::{HELP_DESK_SINCE, quoted};
 use tenure_common::output::{count, some_of};
 use tenure_common::status::file_path;
 use tonic::{Code, Status};
@@ -31,20 +31,41 @@ fn is_of_nfs_client(name: &str, open: &pb::OpenFileEntry) -> bool {
     open.is_nfs && name.strip_prefix(NFS_CLIENT) == Some(&open.address)
 }
 
-fn is_wanted(wanted: &pb::ListOpenFilesRequest, open: &pb::OpenFileEntry) -> bool {
-    let is_of_user = means_user(wanted.user.trim(), &open.user) || is_of_nfs_client(wanted.user.trim(), open);
-    open.id > wanted.after && is_of_user && is_at_or_below(&wanted.below, &open.path)
+/// The conditions for one page of opens.
+pub(super) struct Search {
+    wanted: pb::ListOpenFilesRequest,
+    /// A part of the path, as [`comparable`] gives it.
+    text: String,
 }
 
-fn page_size(wanted: &pb::ListOpenFilesRequest) -> usize {
-    (if wanted.page_size == 0 { OPENS_PER_PAGE } else { wanted.page_size.min(OPENS_PER_PAGE) }) as usize
+/// A path in one case, and with one kind of separator.
+fn comparable(path: &str) -> String {
+    case::fold(path).replace('/', "\\")
 }
 
-/// The wanted opens with the lowest ids. Of two entries for one open, the later one counts.
-fn page(wanted: &pb::ListOpenFilesRequest, opens: impl Iterator<Item = pb::OpenFileEntry>) -> pb::ListOpenFilesResponse {
-    let by_id: BTreeMap<u64, _> = opens.filter(|open| is_wanted(wanted, open)).map(|open| (open.id, open)).collect();
-    let more = by_id.len() > page_size(wanted);
-    pb::ListOpenFilesResponse { opens: by_id.into_values().take(page_size(wanted)).collect(), more, problems: Vec::new() }
+impl Search {
+    pub(super) fn new(wanted: pb::ListOpenFilesRequest, text: &str) -> Search {
+        // Explorer's "Copy as path" adds quotes.
+        Search { wanted, text: comparable(text.trim().trim_matches('"')) }
+    }
+
+    fn finds(&self, open: &pb::OpenFileEntry) -> bool {
+        let user = self.wanted.user.trim();
+        let is_of_user = means_user(user, &open.user) || is_of_nfs_client(user, open);
+        let has_text = || self.text.is_empty() || comparable(&open.path).contains(&self.text);
+        open.id > self.wanted.after && is_of_user && is_at_or_below(&self.wanted.below, &open.path) && has_text()
+    }
+
+    fn page_size(&self) -> usize {
+        (if self.wanted.page_size == 0 { OPENS_PER_PAGE } else { self.wanted.page_size.min(OPENS_PER_PAGE) }) as usize
+    }
+
+    /// The wanted opens with the lowest ids. Of two entries for one open, the later one counts.
+    fn page(&self, opens: impl Iterator<Item = pb::OpenFileEntry>) -> pb::ListOpenFilesResponse {
+        let by_id: BTreeMap<u64, _> = opens.filter(|open| self.finds(open)).map(|open| (open.id, open)).collect();
+        let more = by_id.len() > self.page_size();
+        pb::ListOpenFilesResponse { opens: by_id.into_values().take(self.page_size()).collect(), more, problems: Vec::new() }
+    }
 }
 
 /// Reads an IP address, with or without a port.
@@ -66,12 +87,12 @@ fn meant_user<'a>(name: &'a str, connected: &BTreeSet<&'a str>) -> Result<&'a st
 
 impl CatalogNode {
     /// One page of the opens of this node's clients.
-    pub(super) async fn own_open_files(&self, wanted: &pb::ListOpenFilesRequest) -> Result<pb::ListOpenFilesResponse, Status> {
+    pub(super) async fn own_open_files(&self, search: &Search) -> Result<pb::ListOpenFilesResponse, Status> {
         let Some(clients) = self.clients() else { return Ok(pb::ListOpenFilesResponse::default()) };
         // A node may have a million opens, and the runtime's other tasks must not wait for them.
         let (of_smb, mut of_nfs) = tokio::task::block_in_place(|| {
-            let of_smb = clients.smb.open_files(wanted.after).filter(|open| is_wanted(wanted, open));
-            (of_smb.take(page_size(wanted) + 1).collect::<Vec<_>>(), clients.nfs.open_files(wanted.after))
+            let of_smb = clients.smb.open_files(search.wanted.after).filter(|open| search.finds(open));
+            (of_smb.take(search.page_size() + 1).collect::<Vec<_>>(), clients.nfs.open_files(search.wanted.after))
         });
         // The table applies no entry during a read, so each read is short.
         for opens in of_nfs.chunks_mut(OPENS_PER_PAGE as usize) {
@@ -82,7 +103,7 @@ impl CatalogNode {
             opens.iter_mut().zip(names).for_each(|(open, name)| open.entry.path.push_str(&name.unwrap_or_default()));
         }
         let opens = of_smb.into_iter().chain(of_nfs.into_iter().map(|open| open.entry));
-        Ok(page(wanted, opens.map(|open| pb::OpenFileEntry { node: self.config.node.get(), ..open })))
+        Ok(search.page(opens.map(|open| pb::OpenFileEntry { node: self.config.node.get(), ..open })))
     }
 
     /// A sentence on a member that has not answered. None if the member serves no clients.
@@ -105,28 +126,49 @@ impl CatalogNode {
         Ok(path)
     }
 
-    /// Carries out `ListOpenFiles`.
-    pub(super) async fn open_files(&self, mut wanted: pb::ListOpenFilesRequest) -> Result<pb::ListOpenFilesResponse, Status> {
+    /// One page of the opens of a member's clients.
+    async fn open_files_at(&self, member: &MemberStatus, search: &Search) -> Result<pb::ListOpenFilesResponse, Status> {
+        if member.node == self.config.node {
+            return self.own_open_files(search).await;
+        }
+        // Older nodes know only the call without a text.
+        if search.text.is_empty() {
+            let done = self.run_at(member, Task::ListOpens(search.wanted.clone()), PAGE_WITHIN).await?;
+            return if let Some(Done::Opens(page)) = done { Ok(page) } else { Err(super::wrong_answer()) };
+        }
+        self.require_level_of(member, HELP_DESK_SINCE).await?;
+        let request =
+            pb::SearchOpenFilesRequest { page: Some(search.wanted.clone()), text: search.text.clone(), is_forwarded: true };
+        let answer = self.others.clone().within(PAGE_WITHIN).search_open_files(&member.member.address, request).await;
+        Ok(answer.map_err(super::status_of)?.page.unwrap_or_default())
+    }
+
+    /// Carries out `ListOpenFiles`, and with a `text` `SearchOpenFiles`.
+    pub(crate) async fn open_files(
+        &self,
+        mut wanted: pb::ListOpenFilesRequest,
+        text: &str,
+    ) -> Result<pb::ListOpenFilesResponse, Status> {
         if !wanted.below.trim().is_empty() {
             wanted.below = self.folder_in_share(&wanted.below).await?;
         }
         let members = self.members().await?;
-        let asked = members.iter().map(|member| self.run_at(member, Task::ListOpens(wanted.clone()), PAGE_WITHIN));
+        let search = Search::new(wanted, text);
+        let asked = members.iter().map(|member| self.open_files_at(member, &search));
         let (mut live, mut more, mut problems) = (Vec::new(), false, Vec::new());
         for (member, answer) in members.iter().zip(join_all(asked).await) {
             match answer {
-                Ok(Some(Done::Opens(own))) => {
+                Ok(own) => {
                     more |= own.more;
                     live.extend(own.opens);
                 }
-                Ok(_) => return Err(super::wrong_answer()),
                 Err(status) => problems.extend(self.missing_clients_warning(member, &members, status.message()).await),
             }
         }
         let kept = self.kept_files().await?.into_iter();
         let kept =
             kept.map(|pb::OpenFile { id, user, path, access }| pb::OpenFileEntry { id, user, path, access, ..Default::default() });
-        let all = page(&wanted, kept.chain(live));
+        let all = search.page(kept.chain(live));
         Ok(pb::ListOpenFilesResponse { opens: all.opens, more: more || all.more, problems })
     }
 
@@ -135,7 +177,7 @@ impl CatalogNode {
     async fn opens_outside_sessions(&self, name: &str, problems: &mut BTreeSet<String>) -> Result<Vec<pb::OpenFileEntry>, Status> {
         let (mut wanted, mut opens) = (pb::ListOpenFilesRequest { user: name.to_owned(), ..Default::default() }, Vec::new());
         loop {
-            let page = self.open_files(wanted.clone()).await?;
+            let page = self.open_files(wanted.clone(), "").await?;
             wanted.after = page.opens.last().map_or(u64::MAX, |last| last.id);
             problems.extend(page.problems);
             opens.extend(page.opens.into_iter().filter(|open| open.is_nfs || open.node == 0));

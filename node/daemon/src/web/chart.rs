@@ -1,61 +1,112 @@
-//! A line chart with axes. Its labels are HTML, so they keep their size when the lines stretch to the page.
+//! A line chart of the last minutes, as SVG in a page.
 
-use std::fmt::Write as _;
+use std::error::Error;
 use std::time::Duration;
 
+use maud::{Markup, PreEscaped, html};
+use plotters::prelude::{BindKeyPoints as _, ChartBuilder, Color as _, IntoDrawingArea as _, LineSeries, RGBColor, SVGBackend};
 use tenure_common::output::axis_top;
 
-/// Values that were taken at equal intervals, oldest first.
-pub(super) struct Line<'a> {
-    pub(super) name: &'a str,
-    pub(super) values: Vec<f64>,
+/// The picture fits a telephone at this size, so its labels need not shrink there.
+const SIZE: (u32, u32) = (360, 150);
+/// Both axes run from 0 to this number. The labels give the real values.
+const SCALE: i32 = 1000;
+/// `status.css` replaces these colours by those of the light or dark scheme.
+const LINE_COLOURS: [(RGBColor, &str); 2] = [(RGBColor(0x25, 0x63, 0xc9), "first"), (RGBColor(0xd9, 0x73, 0x1a), "second")];
+const GRID_COLOUR: RGBColor = RGBColor(0xd5, 0xdb, 0xe3);
+
+/// Values that were taken at equal intervals, oldest first. NaN leaves a gap.
+pub(crate) struct Line<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) values: Vec<f64>,
 }
 
-pub(super) struct Chart<'a> {
-    pub(super) title: &'a str,
+pub(crate) struct Chart<'a> {
+    pub(crate) title: &'a str,
     /// At most two.
-    pub(super) lines: &'a [Line<'a>],
+    pub(crate) lines: &'a [Line<'a>],
     /// The time between two values.
-    pub(super) every: Duration,
+    pub(crate) every: Duration,
     /// The time that the chart spans, which ends now. An even number of minutes.
-    pub(super) minutes: u32,
-    pub(super) of_bytes: bool,
+    pub(crate) minutes: u32,
+    pub(crate) of_bytes: bool,
     /// Writes a value with its unit.
-    pub(super) label: fn(f64) -> String,
+    pub(crate) label: fn(f64) -> String,
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "a fraction is at most 1")]
+fn scaled(fraction: f64) -> i32 {
+    (fraction * f64::from(SCALE)).round() as i32
 }
 
 impl Chart<'_> {
-    pub(super) fn draw(&self, page: &mut String) {
-        let Chart { title, lines, every, minutes, of_bytes, label } = *self;
-        let (width, step) = (f64::from(minutes * 60), every.as_secs_f64());
-        // From now back to the left edge.
-        let points = |line: &'_ Line<'_>| -> Vec<(f64, f64)> {
-            (0..)
-                .map(|back| width - f64::from(back) * step)
-                .zip(line.values.iter().rev().copied())
-                .take_while(|(x, _)| *x >= 0.0)
-                .collect()
-        };
-        let top = axis_top(lines.iter().flat_map(points).map(|(_, value)| value).fold(0.0, f64::max), of_bytes);
-        let (mut legend, mut paths) = (String::new(), String::new());
-        for (line, class) in lines.iter().zip(["first", "second"]) {
-            let now = label(line.values.last().copied().unwrap_or_default());
-            write!(legend, " <span class=\"{class}\">{} {now}</span>", line.name).expect("writing to a string");
-            let points: Vec<String> =
-                points(line).iter().map(|(x, value)| format!("{x:.0},{:.1}", 100.0 - 100.0 * value / top)).collect();
-            write!(paths, "<polyline class=\"{class}\" points=\"{}\"/>", points.join(" ")).expect("writing to a string");
+    /// The values that the chart spans, newest first. Each has its place from 0 to 1 on the time axis.
+    fn points(&self, line: &Line<'_>) -> Vec<(f64, f64)> {
+        let step = self.every.as_secs_f64() / f64::from(self.minutes * 60);
+        let places = (0..).map(|back| 1.0 - f64::from(back) * step).take_while(|place| *place >= 0.0);
+        places.zip(line.values.iter().rev().copied()).collect()
+    }
+
+    fn svg(&self) -> Result<String, Box<dyn Error>> {
+        let highest = self.lines.iter().flat_map(|line| self.points(line)).map(|(_, value)| value).fold(0.0, f64::max);
+        let top = axis_top(highest, self.of_bytes);
+        let mut svg = String::new();
+        {
+            let area = SVGBackend::with_string(&mut svg, SIZE).into_drawing_area();
+            let axis = || (0..SCALE).with_key_points(vec![0, SCALE / 2, SCALE]);
+            let mut chart = ChartBuilder::on(&area)
+                .margin_top(8)
+                .margin_right(16)
+                .x_label_area_size(24)
+                .y_label_area_size(72)
+                .build_cartesian_2d(axis(), axis())?;
+            let time = |place: &i32| match u32::try_from(SCALE - place).unwrap_or(0) * self.minutes / SCALE.unsigned_abs() {
+                0 => "now".to_owned(),
+                minutes => format!("{minutes} min ago"),
+            };
+            let value = |height: &i32| (self.label)(top * f64::from(*height) / f64::from(SCALE));
+            chart
+                .configure_mesh()
+                .axis_style(GRID_COLOUR)
+                .bold_line_style(GRID_COLOUR)
+                .label_style(("sans-serif", 15))
+                .x_label_formatter(&time)
+                .y_label_formatter(&value)
+                .draw()?;
+            for (line, (colour, _)) in self.lines.iter().zip(LINE_COLOURS) {
+                for run in self.points(line).split(|(_, value)| value.is_nan()).filter(|run| !run.is_empty()) {
+                    let points = run.iter().map(|(place, value)| (scaled(*place), scaled(value / top)));
+                    // A single value would have no line.
+                    let dot_size = if run.len() == 1 { 2 } else { 0 };
+                    chart.draw_series(LineSeries::new(points, colour.stroke_width(2)).point_size(dot_size))?;
+                }
+            }
+            area.present()?;
         }
-        let [high, middle, low] = [top, top / 2.0, 0.0].map(label);
-        writeln!(
-            page,
-            "<figure><figcaption><b>{title}</b>{legend}</figcaption>\
-             <div class=\"y\"><span>{high}</span><span>{middle}</span><span>{low}</span></div>\
-             <svg viewBox=\"0 0 {width} 100\" preserveAspectRatio=\"none\" role=\"img\" aria-label=\"{title} in the last {minutes} minutes\">\
-             <path class=\"grid\" d=\"M0 0H{width}M0 50H{width}M{half} 0V100\"/><path class=\"axes\" d=\"M0 0V100H{width}\"/>{paths}</svg>\
-             <div class=\"x\"><span>{minutes} min ago</span><span>{} min ago</span><span>now</span></div></figure>",
-            minutes / 2,
-            half = width / 2.0,
-        )
-        .expect("writing to a string");
+        Ok(svg)
+    }
+
+    /// The chart with its title, and with each line's newest value.
+    pub(crate) fn figure(&self) -> Markup {
+        let newest =
+            |line: &Line<'_>| line.values.last().copied().filter(|value| !value.is_nan()).map_or("–".to_owned(), self.label);
+        html! {
+            figure {
+                figcaption {
+                    b { (self.title) }
+                    @for (line, (_, class)) in self.lines.iter().zip(LINE_COLOURS) {
+                        " " span class=(class) { (line.name) " " (newest(line)) }
+                    }
+                }
+                @match self.svg() {
+                    Ok(svg) => div role="img" aria-label={ (self.title) " in the last " (self.minutes) " minutes" } { (PreEscaped(svg)) },
+                    Err(error) => p.bad { "The chart cannot be drawn: " (error) },
+                }
+            }
+        }
+    }
+
+    pub(super) fn draw(&self, page: &mut String) {
+        page.push_str(&self.figure().into_string());
     }
 }

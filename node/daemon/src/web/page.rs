@@ -108,23 +108,37 @@ pub(super) fn table(page: &mut String, columns: &[&str], rows: impl IntoIterator
 }
 
 /// A [`table`] whose cells are HTML already.
-pub(crate) fn table_of_html(page: &mut String, columns: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
+pub(super) fn table_of_html(page: &mut String, columns: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
+    table_with_headings(page, columns, str::to_owned, rows);
+}
+
+/// The title of a column, without the mark of its kind.
+pub(crate) fn title_of(column: &str) -> &str {
+    column.trim_end_matches(['#', '@', '~'])
+}
+
+/// A [`table_of_html`]. `heading` makes the HTML of a column's head from its title.
+pub(crate) fn table_with_headings(
+    page: &mut String,
+    columns: &[&str],
+    heading: impl Fn(&str) -> String,
+    rows: impl IntoIterator<Item = Vec<String>>,
+) {
     let class = |column: &str| match column.chars().last() {
         Some('#') => " class=\"number\"",
         Some('@') => " class=\"time\"",
         Some('~') => " class=\"wide\"",
         Some(_) | None => "",
     };
-    let name = |column: &str| column.trim_end_matches(['#', '@', '~']).to_owned();
     page.push_str(if columns.len() > FEW_COLUMNS { "<table class=\"many\">\n<tr>" } else { "<table>\n<tr>" });
     for column in columns {
-        write!(page, "<th{} scope=\"col\">{}</th>", class(column), name(column)).expect("writing to a string");
+        write!(page, "<th{} scope=\"col\">{}</th>", class(column), heading(title_of(column))).expect("writing to a string");
     }
     page.push_str("</tr>\n");
     for row in rows {
         page.push_str("<tr>");
         for (column, cell) in columns.iter().zip(row) {
-            write!(page, "<td{} data-name=\"{}\">{}</td>", class(column), name(column), cell).expect("writing to a string");
+            write!(page, "<td{} data-name=\"{}\">{}</td>", class(column), title_of(column), cell).expect("writing to a string");
         }
         page.push_str("</tr>\n");
     }

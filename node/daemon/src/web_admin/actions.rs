@@ -4,22 +4,22 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use maud::{Markup, html};
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use rpc::proto::v1::file_server_service_server::FileServerService as _;
 use rpc::proto::v1::management_service_server::ManagementService as _;
-use rpc::proto::v1::plan_service_server::PlanService as _;
-use tenure_catalog::{Kind, Record, Type, quoted};
+use tenure_catalog::{Kind, Record, Type, key, quoted};
 use tenure_common::output::Report as _;
 use tenure_common::status::tasks::EndedSessions;
 use tenure_common::status::unfenced;
 use tonic::{Request, Status};
 
-use super::changes;
-use super::form::Fields;
-use super::html::{Html, Visit, html, warnings};
-use super::records::{self, field_names, shown_value};
+use super::form::{Fields, url};
+use super::frame::{Visit, link, success};
+use super::record_form::{field_names, shown_value};
+use super::{changes, new_share, records};
 
 /// The time for a page and its style sheet to reach the browser, before the node's addresses move.
 const PAGE_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
@@ -30,15 +30,11 @@ const DONE_FORMS_MAX: usize = 1024;
 
 /// The result of an action, with its message.
 pub(super) enum Outcome {
-    Done(Html),
+    Done(Markup),
     /// Nothing has changed, because the administrator has to agree to the plan's risks first.
-    Asking(Html),
+    Asking(Markup),
     /// This node is about to give its addresses away, and the browser has to ask again afterwards.
-    Leaving(Html),
-}
-
-fn success(sentence: &str, caveats: &[String]) -> Html {
-    html!(r#"<p class="message good" role="status">{}</p>{}"#, sentence, warnings(caveats))
+    Leaving(Markup),
 }
 
 fn malformed(field: &str) -> Status {
@@ -64,10 +60,12 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
     let (service, text, reason) = (&visit.site.service, |name| form.get(name).to_owned(), String::new());
     Ok(Outcome::Done(match form.get("action") {
         "add" | "set" | "remove" => return change(visit, form).await,
+        "add-member" | "remove-member" | "add-viewer" | "remove-viewer" => return change_list(visit, form).await,
+        new_share::ACTION => return Box::pin(create_share(visit, form)).await,
         "undo" => {
             let number = form.get("number").parse().map_err(|_| malformed("number"))?;
-            let response = service.change_with_plan(Request::new(changes::request(form, None, number))).await?.into_inner();
-            return Ok(outcome_of(visit, form, response, format!("Undid change {number}.")));
+            let response = changes::submit(visit, form, None, number).await?;
+            return Ok(outcome_of(visit, form, &response, format!("Undid change {number}.")));
         }
         "take-snapshot" => {
             let taken = service.take_snapshot(Request::new(pb::TakeSnapshotRequest { share: text("share") })).await?.into_inner();
@@ -117,7 +115,7 @@ async fn drain(visit: &Visit<'_>, node: NodeId) -> Result<Outcome, Status> {
         tokio::time::sleep(PAGE_ARRIVES_WITHIN).await;
         own.drain_member(node, false).await
     }));
-    Ok(Outcome::Leaving(success(&format!("{node} begins to drain. The overview shows the result in a moment."), &[])))
+    Ok(Outcome::Leaving(success(&format!("{node} begins to drain. This page shows the result in a moment."), &[])))
 }
 
 /// The settings for the fields that the administrator has changed. `now` is the present record.
@@ -167,20 +165,62 @@ async fn change(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
         "set" => ("Changed", Change::Set(record(settings(&records::named(visit, kind, name).await?, form)?))),
         _ => ("Removed", Change::Remove(record(Vec::new()))),
     };
-    let mut response =
-        visit.site.service.change_with_plan(Request::new(changes::request(form, Some(change), 0))).await?.into_inner();
+    let mut response = changes::submit(visit, form, Some(change), 0).await?;
     if kind == Kind::Share && form.get("action") == "add" && response.awaits_consent == 0 {
         unfenced::warn(&visit.site.node().others, name, &mut response.outcome.get_or_insert_default().warnings).await;
     }
-    Ok(outcome_of(visit, form, response, format!("{verb} the {} {}.", kind.name(), quoted(name))))
+    Ok(outcome_of(visit, form, &response, format!("{verb} the {} {}.", kind.name(), quoted(name))))
 }
 
-/// The message for a change of the catalog. `done` is its first sentence if a record has changed.
-fn outcome_of(visit: &Visit<'_>, form: &Fields, mut response: pb::ChangeWithPlanResponse, done: String) -> Outcome {
+/// Adds or removes one member of a group, or one viewer.
+async fn change_list(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
+    let (account, group) = (form.get("account").trim(), form.get("group"));
+    let (verb, sign, preposition) =
+        if form.get("action").starts_with("add") { ("Added", '+', "to") } else { ("Removed", '-', "from") };
+    // The users store their groups, and the group administrators needs no record of its own.
+    let (kind, name, key, item, list) = if form.get("action").ends_with("member") {
+        (Kind::User, account, "groups", group, format!("the group {}", quoted(group)))
+    } else {
+        (Kind::Server, "", key::VIEWERS.name, account, "the viewers".to_owned())
+    };
+    let settings = vec![pb::CatalogSetting { key: format!("{key}{sign}"), values: vec![item.to_owned()] }];
+    let change = Change::Set(pb::CatalogRecord { kind: kind.name().to_owned(), name: name.to_owned(), settings });
+    let response = changes::submit(visit, form, Some(change), 0).await?;
+    Ok(outcome_of(visit, form, &response, format!("{verb} {} {preposition} {list}.", quoted(account))))
+}
+
+async fn create_share(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
+    let name = form.get("name").trim();
+    let settings = settings(&Record::new(Kind::Share, name), form)?;
+    let share = pb::CatalogRecord { kind: Kind::Share.name().to_owned(), name: name.to_owned(), settings };
+    let [purpose, group, parent] = ["purpose", "group", "parent"].map(|field| form.get(field).to_owned());
+    let request =
+        pb::CreateShareRequest { change: Some(changes::request(form, Some(Change::Add(share)), 0)), purpose, group, parent };
+    let created = visit.site.node().create_share(request).await?;
+    let mut response = created.change.unwrap_or_default();
     if response.awaits_consent != 0 {
-        return Outcome::Asking(changes::question(visit, form, &response));
+        return Ok(Outcome::Asking(changes::question(visit, form, &response)));
     }
-    let changed = response.outcome.take().unwrap_or_default();
+    unfenced::warn(&visit.site.node().others, name, &mut response.outcome.get_or_insert_default().warnings).await;
+    Ok(Outcome::Done(html! {
+        (result_of(&response, format!("Added the share {}.", quoted(name))))
+        (new_share::connect_table(&created.connect))
+        (changes::plan(&response))
+        p.links { (link(&url("/shares", &[("name", name)]), "Go to the new share")) }
+    }))
+}
+
+/// The plan of a change of the catalog, or its result. `done` is the result's first sentence if a
+/// record has changed.
+fn outcome_of(visit: &Visit<'_>, form: &Fields, response: &pb::ChangeWithPlanResponse, done: String) -> Outcome {
+    if response.awaits_consent != 0 {
+        return Outcome::Asking(changes::question(visit, form, response));
+    }
+    Outcome::Done(html! { (result_of(response, done)) (changes::plan(response)) })
+}
+
+fn result_of(response: &pb::ChangeWithPlanResponse, done: String) -> Markup {
+    let changed = response.outcome.clone().unwrap_or_default();
     let lagging =
         changed.lagging.iter().map(|node| format!("{node} has not confirmed the change, and may serve clients without it"));
     let sentence = match changed.differences_count {
@@ -188,6 +228,5 @@ fn outcome_of(visit: &Visit<'_>, form: &Fields, mut response: pb::ChangeWithPlan
         0 => "Nothing differs, so nothing was changed.".to_owned(),
         _ => done,
     };
-    let message = success(&sentence, &lagging.chain(changed.warnings).collect::<Vec<_>>());
-    Outcome::Done(html!("{}{}", message, changes::steps(&response)))
+    success(&sentence, &lagging.chain(changed.warnings).collect::<Vec<_>>())
 }

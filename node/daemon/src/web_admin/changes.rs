@@ -1,18 +1,24 @@
 //! The plan of a change with the button that confirms it, and the page of the last changes.
 
+use maud::{Markup, html};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::plan_service_server::PlanService as _;
 use tenure_catalog::plan::is_warning;
+use tenure_catalog::quoted;
 use tenure_common::output::clock;
 use tonic::{Request, Status};
 
 use super::form::Fields;
-use super::html::{Html, ROWS_MAX, Visit, cells, hidden, html, more, table, warnings};
-use super::records::{PASSWORD_FIELDS, password_inputs};
+use super::frame::{Visit, hidden, text, warnings};
+use super::listing::{Listing, Row};
+use super::record_form::{PASSWORD_FIELDS, password_inputs};
+use crate::catalog::ChangeOptions;
 
 /// The pages' forms have this field. A program that posts without it gets warnings, and is not
 /// asked to confirm.
 pub(super) const ASKS_FIRST: &str = "asks";
+/// With this value of that field, a plan without risks has to be confirmed too.
+pub(super) const ALWAYS: &str = "always";
 /// The field with the risks to which the administrator has agreed.
 const CONSENT: &str = "consent";
 
@@ -26,51 +32,80 @@ pub(super) fn request(form: &Fields, change: Option<pb::change_catalog_request::
     }
 }
 
-/// The plan's steps, with its risks as warnings.
-pub(super) fn steps(response: &pb::ChangeWithPlanResponse) -> Html {
+/// Makes the change of a form, unless its plan has to be confirmed first.
+pub(super) async fn submit(
+    visit: &Visit<'_>,
+    form: &Fields,
+    change: Option<pb::change_catalog_request::Change>,
+    undo: u64,
+) -> Result<pb::ChangeWithPlanResponse, Status> {
+    let options = ChangeOptions { always_asks: form.get(ASKS_FIRST) == ALWAYS, ..ChangeOptions::default() };
+    Box::pin(visit.site.node().change_audited(request(form, change, undo), options)).await
+}
+
+/// The changed values and the plan's steps, with its risks as warnings.
+pub(super) fn plan(response: &pb::ChangeWithPlanResponse) -> Markup {
     let (risks, others): (Vec<_>, Vec<_>) = response.plan.iter().partition(|step| is_warning(step));
     let risks: Vec<String> = risks.into_iter().map(|step| step.text.clone()).collect();
     let unshown = response.plan_count - response.plan.len() as u64;
-    let rest = (unshown > 0).then(|| format!("and {unshown} more"));
-    let items: Vec<Html> =
-        others.into_iter().map(|step| step.text.clone()).chain(rest).map(|text| html!("<li>{}</li>", text)).collect();
-    let list = if items.is_empty() { Html::default() } else { html!(r#"<ul class="plan">{}</ul>"#, Html::from_iter(items)) };
-    html!("{}{}", warnings(&risks), list)
+    let differences = response.outcome.iter().flat_map(|outcome| &outcome.differences);
+    html! {
+        (warnings(&risks))
+        ul.plan {
+            @for difference in differences {
+                @for key in &difference.keys {
+                    li { (difference.kind) @if !difference.name.is_empty() { " " (quoted(&difference.name)) } ": " code { (text(key)) } }
+                }
+            }
+            @for step in others { li { (text(&step.text)) } }
+            @if unshown > 0 { li { "and " (unshown) " more" } }
+        }
+    }
 }
 
 /// Shows a plan, and offers to send its form again with the consent.
-pub(super) fn question(visit: &Visit<'_>, form: &Fields, response: &pb::ChangeWithPlanResponse) -> Html {
+pub(super) fn question(visit: &Visit<'_>, form: &Fields, response: &pb::ChangeWithPlanResponse) -> Markup {
     // A page must not contain a password, so the administrator types it again.
     let kept = form.iter().filter(|(name, _)| *name != CONSENT && !PASSWORD_FIELDS.contains(name));
     let has_password = !form.get(PASSWORD_FIELDS[0]).is_empty();
-    html!(
-        r#"<h1>Confirm this change</h1><p>Nothing has changed yet.</p>{}<form method="post" class="record">{}{}<div class="fields">{}</div><button class="main">Confirm</button> <a href="{}">Cancel</a></form>"#,
-        steps(response),
-        kept.map(|(name, value)| hidden(name, value)).collect::<Html>(),
-        hidden(CONSENT, &response.awaits_consent.to_string()),
-        if has_password { password_inputs("The new password", true) } else { Html::default() },
-        visit.path
-    )
+    html! {
+        h1 { "Confirm this change" }
+        p { "Nothing has changed yet." }
+        @if let Some(outcome) = &response.outcome { (warnings(&outcome.warnings)) }
+        (plan(response))
+        form.record method="post" {
+            @for (name, value) in kept { (hidden(name, value)) }
+            (hidden(CONSENT, &response.awaits_consent.to_string()))
+            @if has_password { div.fields { (password_inputs("The new password", true)) } }
+            button.main { "Confirm" }
+            " "
+            a href=(visit.url_with(&[])) { "Cancel" }
+        }
+    }
 }
 
-pub(super) async fn page(visit: &Visit<'_>) -> Result<Html, Status> {
-    let mut changes =
+pub(super) async fn page(visit: &Visit<'_>) -> Result<Markup, Status> {
+    let changes =
         visit.site.service.list_catalog_changes(Request::new(pb::ListCatalogChangesRequest {})).await?.into_inner().changes;
-    changes.retain(|change| change.differences.iter().chain([&change.who, &change.what]).any(|text| visit.matches_filter(text)));
-    let row = |change: &pb::PastChange| {
-        let number = change.number.to_string();
-        let undo = if change.irreversible.is_empty() {
-            visit.guarded_button("Undo", "Its records get their old values.", "undo", &[("number", &number), (ASKS_FIRST, "1")])
-        } else {
-            Html::default()
-        };
-        let texts = vec![number, clock(change.unix_seconds * 1000), change.who.clone(), change.differences.join(". ")];
-        [cells(texts), vec![undo]].concat()
+    let row = |change: pb::PastChange| {
+        let what = if change.differences.is_empty() { change.what.clone() } else { change.differences.join(". ") };
+        Row {
+            texts: vec![change.number.to_string(), clock(change.unix_seconds * 1000), change.who.clone(), what],
+            url: None,
+            item: change,
+        }
     };
-    Ok(html!(
-        "<h1>Changes</h1>{}{}{}",
-        visit.filter(&[("find", "Name or value")]),
-        table(&["number", "time (UTC)", "who~", "change~", ""], changes.iter().take(ROWS_MAX).map(row), "Found no change."),
-        more(changes.len() > ROWS_MAX)
-    ))
+    let undo_button = |change: &pb::PastChange| {
+        if change.irreversible.is_empty() {
+            visit.button("Undo", "undo", &[("number", &change.number.to_string()), (ASKS_FIRST, ALWAYS)])
+        } else {
+            html! { span.small { "Cannot be undone: " (text(&change.irreversible)) } }
+        }
+    };
+    let listing = Listing {
+        columns: &["number#", "time (UTC)@", "who~", "change~", ""],
+        noun: "change",
+        search: &[("find", "Name or value")],
+    };
+    Ok(html! { h1 { "Changes" } (listing.show(visit, changes.into_iter().map(row).collect(), undo_button)) })
 }

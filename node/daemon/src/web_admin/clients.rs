@@ -1,59 +1,84 @@
 //! The pages of sessions and of open files.
 
+use maud::{Markup, html};
+use raft::types::NodeId;
 use rpc::proto::v1 as pb;
-use rpc::proto::v1::management_service_server::ManagementService as _;
-use tenure_common::status::sessions;
+use tenure_common::status::sessions::{self, SessionsReport};
 use tenure_common::status::tasks::OpenFile;
-use tonic::{Request, Status};
+use tonic::Status;
 
-use super::html::{Html, ROWS_MAX, Visit, cells, failure, html, more, table, warnings};
+use super::form::url;
+use super::frame::{Visit, failure, warnings};
+use super::listing::{Listing, Row};
 
 pub(super) const LOSES_CACHE: &str = "Changes that the client has only cached are lost.";
-/// The filter looks through so many sessions.
+/// The search looks through so many sessions.
 const SESSIONS_MAX: usize = 100_000;
 
-pub(super) async fn sessions(visit: &Visit<'_>) -> Result<Html, Status> {
-    let all = sessions::of_nodes(&visit.site.node().others, &visit.site.surveyor.addresses().await?, SESSIONS_MAX).await;
-    let found: Vec<_> = all.rows().filter(|row| row.iter().any(|cell| visit.matches_filter(cell))).take(ROWS_MAX + 1).collect();
-    let row = |row: &Vec<String>| {
-        let [user, address, node, shares, dialect, _signing, _cipher, opens, age] = &row[..] else { return Vec::new() };
-        // An NFS client is a machine that many users share, and a guest has no name.
-        let end = (!dialect.starts_with("NFS") && !user.is_empty()).then(|| {
-            let consequence = format!("This ends all sessions of this user from this machine. {LOSES_CACHE}");
-            visit.guarded_button("End", &consequence, "end-sessions", &[("user", user), ("address", address)])
-        });
-        [cells([user, address, node, shares, dialect, opens, age].map(String::clone).into()), vec![end.unwrap_or_default()]]
-            .concat()
-    };
-    let silent: Vec<String> =
-        all.unanswered.iter().map(|node| format!("{node} does not answer, so its sessions are missing")).collect();
-    let columns = ["user~", "address", "node", "shares~", "dialect", "opens#", "for#", ""];
-    let listed = table(&columns, found.iter().take(ROWS_MAX).map(row), "Found no session.");
-    let filter = visit.filter(&[("find", "User, address or share")]);
-    Ok(html!("<h1>Sessions</h1>{}{}{}{}", warnings(&silent), filter, listed, more(found.len() > ROWS_MAX || all.more)))
+/// The sessions of the node with this name, or else of all nodes.
+pub(super) async fn sessions_at(visit: &Visit<'_>, node: Option<&str>) -> Result<SessionsReport, Status> {
+    let mut addresses = visit.site.surveyor.addresses().await?;
+    addresses.retain(|id, _| node.is_none_or(|node| NodeId::new(*id).to_string() == node));
+    Ok(sessions::of_nodes(&visit.site.node().others, &addresses, SESSIONS_MAX).await)
 }
 
-pub(super) async fn open_files(visit: &Visit<'_>) -> Result<Html, Status> {
+pub(super) fn missing_sessions(report: &SessionsReport) -> Markup {
+    let silent = report.unanswered.iter().map(|node| format!("{node} does not answer, so its sessions are missing"));
+    let cut = report.more.then(|| format!("only the first {SESSIONS_MAX} sessions are listed"));
+    warnings(&silent.chain(cut).collect::<Vec<_>>())
+}
+
+pub(super) async fn session_list(visit: &Visit<'_>, node: Option<&str>) -> Result<Markup, Status> {
+    let report = sessions_at(visit, node).await?;
+    let row = |row: Vec<String>| {
+        let [user, address, node, shares, dialect, _signing, _cipher, opens, age] = row.try_into().ok()?;
+        // An NFS client is a machine that many users share, and a guest has no name.
+        let ending = (!dialect.starts_with("NFS") && !user.is_empty()).then(|| (user.clone(), address.clone()));
+        let url = (!user.is_empty()).then(|| url("/files", &[("user", &user)]));
+        Some(Row { texts: vec![user, address, node, shares, dialect, opens, age], url, item: ending })
+    };
+    let end_button = |ending: &Option<(String, String)>| {
+        let Some((user, address)) = ending else { return html! {} };
+        let consequence = format!("This ends all sessions of this user from this machine. {LOSES_CACHE}");
+        visit.guarded_button("End", &consequence, "end-sessions", &[("user", user), ("address", address)])
+    };
+    let listing = Listing {
+        columns: &["user~", "address", "node", "shares~", "dialect", "opens#", "for#", ""],
+        noun: "session",
+        search: &[("find", "User, address or share")],
+    };
+    Ok(html! { (missing_sessions(&report)) (listing.show(visit, report.rows().filter_map(row).collect(), end_button)) })
+}
+
+pub(super) async fn sessions(visit: &Visit<'_>) -> Result<Markup, Status> {
+    Ok(html! { h1 { "Sessions" } (session_list(visit, None).await?) })
+}
+
+pub(super) async fn open_files(visit: &Visit<'_>) -> Markup {
     let [user, below] = ["user", "below"].map(|name| visit.query.get(name).trim().to_owned());
-    let request = pb::ListOpenFilesRequest { after: 0, page_size: u32::try_from(ROWS_MAX).unwrap_or(0), user, below };
+    let request = pb::ListOpenFilesRequest { after: 0, page_size: 0, user, below };
     let row = |open: pb::OpenFileEntry| {
-        let close = visit.guarded_button("Close", LOSES_CACHE, "close", &[("open", &open.id.to_string())]);
+        let item = open.id;
         // The file takes the place of the id, which only commands need.
-        let mut row = OpenFile::of(open).row();
-        row.swap_remove(0);
-        [cells(row), vec![close]].concat()
+        let mut texts = OpenFile::of(open).row();
+        texts.swap_remove(0);
+        Row { url: Some(url("/why", &[("path", &texts[0])])), texts, item }
     };
-    let listed = match visit.site.service.list_open_files(Request::new(request)).await.map(tonic::Response::into_inner) {
-        Ok(page) => {
-            let columns = ["file~", "user~", "address", "node", "protocol", "access", ""];
-            html!(
-                "{}{}{}",
-                warnings(&page.problems),
-                table(&columns, page.opens.into_iter().map(row), "Found no open file."),
-                more(page.more)
-            )
+    let close_button = |open: &u64| visit.guarded_button("Close", LOSES_CACHE, "close", &[("open", &open.to_string())]);
+    let listing = Listing {
+        columns: &["file~", "user~", "address", "node", "protocol", "access", ""],
+        noun: "open file",
+        search: &[("file", "Part of the file's name"), ("user", "User"), ("below", "Share or share/folder")],
+    };
+    html! {
+        h1 { "Open files" }
+        @match visit.site.node().open_files(request, visit.query.get("file")).await {
+            Ok(page) => {
+                (warnings(&page.problems))
+                @if page.more { p.small { "These are the " (page.opens.len()) " oldest opens. The search looks through all." } }
+                (listing.show(visit, page.opens.into_iter().map(row).collect(), close_button))
+            }
+            Err(status) => { (listing.search_form(visit)) (failure(status.message())) }
         }
-        Err(status) => failure(status.message()),
-    };
-    Ok(html!("<h1>Open files</h1>{}{}", visit.filter(&[("user", "User"), ("below", "Share or share/folder")]), listed))
+    }
 }

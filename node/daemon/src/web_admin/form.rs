@@ -35,5 +35,8 @@ impl Fields {
 
 /// A path with a query.
 pub(super) fn url(path: &str, query: &[(&str, &str)]) -> String {
+    if query.is_empty() {
+        return path.to_owned();
+    }
     format!("{path}?{}", form_urlencoded::Serializer::new(String::new()).extend_pairs(query).finish())
 }

@@ -1,22 +1,22 @@
-//! Administrators' logons. The catalog has each under the hash of its cookie, so all nodes know it.
+//! The logons of administrators and viewers. The catalog has each under the hash of its cookie, so all nodes know it.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
-use smb::auth::Administrator;
+use smb::auth::{Administrator, PageRole};
 use smb::domain::now;
-use tenure_catalog::{Draft, Kind, Record, hex, quoted};
+use tenure_catalog::{Draft, Kind, Record, hex, key, quoted, viewer_sids};
 use tonic::Status;
 
 use super::Site;
 use crate::catalog::CatalogNode;
 
 const LOGON_LASTS: Duration = Duration::from_secs(8 * 3600);
-/// A further logon ends the oldest.
+/// A further logon ends the oldest, and a viewer's before an administrator's.
 const LOGONS_MAX: usize = 256;
 /// A machine gets so many wrong passwords on each node, and then has to wait.
 const GUESSES_MAX: u32 = 10;
@@ -55,6 +55,7 @@ impl Guesses {
 /// A valid logon.
 pub(super) struct Logon {
     pub(super) name: String,
+    pub(super) role: PageRole,
     cookie: String,
 }
 
@@ -82,25 +83,22 @@ impl Site {
     /// The newest accounts. A node without a majority may have missed a change, so it admits
     /// nobody.
     async fn accounts(&self) -> Result<smb::Accounts<'_>, Status> {
-        self.node().newest().await?;
-        // A browser that hangs up must not stop the node between two steps of a change.
-        let node = Arc::clone(self.node());
-        rpc::for_caller(Box::pin(async move {
-            node.follow_applied().await;
-            Ok(())
-        }))
-        .await?;
+        self.node().follow_newest().await?;
         Ok(self.node().front().ok_or_else(|| Status::unavailable("the node knows no users"))?.accounts())
     }
 
-    /// None unless the cookie is of a logon that lasts, and whose user is still an administrator.
+    /// None unless the cookie is of a logon that lasts, and whose user still has a role.
     pub(super) async fn logon_of(&self, cookie: &str) -> Result<Option<Logon>, Status> {
         let accounts = self.accounts().await?;
-        let record = Record::find(&self.node().applied(), Kind::WebLogon, &record_name(cookie));
+        let catalog = self.node().applied();
+        let record = Record::find(&catalog, Kind::WebLogon, &record_name(cookie));
         let Some(record) = record.filter(|record| record.parsed("until") > Some(now())) else { return Ok(None) };
         let [name, valid_by] = ["user", "valid_by"].map(|key| record.text(key).unwrap_or_default().to_owned());
         let user = Administrator { name, valid_by };
-        Ok(user.is_valid(accounts).then(|| Logon { name: user.name, cookie: cookie.to_owned() }))
+        let role = user.role(accounts, &viewer_sids(&catalog));
+        // A viewer who has become an administrator proves the password again.
+        let role = role.map(|role| if record.flag(key::ONLY_VIEWS) { PageRole::Viewer } else { role });
+        Ok(role.map(|role| Logon { name: user.name, role, cookie: cookie.to_owned() }))
     }
 
     /// Checks a password, and returns the cookie of a new logon.
@@ -109,17 +107,25 @@ impl Site {
         if !self.guesses.admit(host, Instant::now()) {
             return Err(Status::resource_exhausted("Too many logons have failed. Try again in a minute."));
         }
-        let user = Box::pin(Administrator::log_on(accounts, peer.ip(), name.trim(), password)).await.map_err(|why| {
+        let viewers = viewer_sids(&self.node().applied());
+        let checked = Box::pin(Administrator::log_on_in_any_role(accounts, peer.ip(), name.trim(), password, &viewers)).await;
+        let user = checked.map_err(|why| {
             tracing::warn!(target: "audit", from = %peer, who = quoted(name), %why, "a logon in a browser has failed");
-            Status::permission_denied("That is no administrator's name and password. The node's log has the cause.")
+            Status::permission_denied("That is no administrator's or viewer's name and password. The node's log has the cause.")
         })?;
         self.guesses.note_success(host);
         let cookie = hex(&rand::random::<[u8; 32]>());
-        let record = Record::new(Kind::WebLogon, record_name(&cookie)).with("user", &user.name).with("valid_by", &user.valid_by);
+        let only_views = user.role(accounts, &viewers) != Some(PageRole::Administrator);
+        let record = Record::new(Kind::WebLogon, record_name(&cookie))
+            .with("user", &user.name)
+            .with("valid_by", &user.valid_by)
+            .with(key::ONLY_VIEWS, only_views);
         let add = |draft: &mut Draft| {
             let mut known = draft.all(Kind::WebLogon);
-            known.sort_by_key(|logon| std::cmp::Reverse(logon.parsed::<u64>("until")));
-            let staying = known.partition_point(|logon| logon.parsed("until") > Some(now())).min(LOGONS_MAX - 1);
+            let time = now();
+            let has_ended = |logon: &Record| logon.parsed("until") <= Some(time);
+            known.sort_by_key(|logon| (has_ended(logon), logon.flag(key::ONLY_VIEWS), Reverse(logon.parsed::<u64>("until"))));
+            let staying = known.partition_point(|logon| !has_ended(logon)).min(LOGONS_MAX - 1);
             known[staying..].iter().for_each(|logon| draft.delete(Kind::WebLogon, &logon.name));
             // `tenure web disable` may have come first, and has to end every logon.
             if draft.get(Kind::Web, "").is_some() {
@@ -127,7 +133,7 @@ impl Site {
             }
         };
         self.node().update_logons(add).await?;
-        tracing::info!(target: "audit", from = %peer, who = user.name, "an administrator has logged on in a browser");
+        tracing::info!(target: "audit", from = %peer, who = user.name, only_views, "an administrator has logged on in a browser");
         Ok(cookie)
     }
 

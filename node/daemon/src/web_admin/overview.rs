@@ -1,56 +1,43 @@
-//! The first page: the cluster's health, its shares, its addresses and its nodes.
+//! The first page: the cluster's health, its nodes, its addresses and the shares that need attention.
 
+use maud::{Markup, html};
 use tenure_common::status::shares::ClusterShare;
-use tenure_common::status::{MemberReport, or_dash};
 use tonic::Status;
 
 use super::form::url;
-use super::html::{Html, ROWS_MAX, Visit, cells, html, link, notices, table};
+use super::frame::{Visit, cells, link, notices, table};
+use super::nodes;
 use crate::web::page::mood;
 
-pub(super) async fn page(visit: &Visit<'_>) -> Result<Html, Status> {
-    let report = visit.site.surveyor.survey().await?;
-    let addresses = report.pool().rows().map(cells).collect::<Vec<_>>();
-    let nodes = report.members.iter().map(|member| node_row(visit, member));
-    Ok(html!(
-        r#"<h1>Overview</h1><p id="summary" class="{}">{}</p>{}<h2>Shares</h2>{}<h2>Addresses</h2>{}<h2>Nodes</h2>{}"#,
-        mood(&report),
-        report.headline(),
-        notices(&report),
-        shares(&report.shares),
-        table(
-            &["address", "node", "interface", "connections#", "standby"],
-            addresses,
-            "There is no address pool: tenure address add makes one."
-        ),
-        table(&["node", "address~", "role", "state", "version", ""], nodes, "The cluster has not formed yet.")
-    ))
+const SHARES_SHOWN: usize = 10;
+
+pub(super) async fn page(visit: &Visit<'_>) -> Result<Markup, Status> {
+    let (report, clients) = visit.site.surveyor.survey_with_clients().await?;
+    let addresses: Vec<_> = report.pool().rows().map(|row| cells(&row)).collect();
+    Ok(html! {
+        h1 { "Overview" }
+        p #summary class=(mood(&report)) { (report.headline()) }
+        (notices(&report))
+        h2 { "Nodes" }
+        (nodes::table_of(visit, &report, &clients, report.members.iter()))
+        h2 { "Addresses" }
+        (table(&["address", "node", "interface", "connections#", "standby"], addresses, "There is no address pool: tenure address add makes one."))
+        h2 { "Shares" }
+        (shares(&report.shares))
+    })
 }
 
-fn shares(all: &[ClusterShare]) -> Html {
-    let mut note = Html::default();
-    if all.len() > ROWS_MAX {
-        note =
-            html!(r#"<p class="small">These have the fewest nodes or the least space. {} has all.</p>"#, link("/shares", "Shares"));
-    }
+fn shares(all: &[ClusterShare]) -> Markup {
     let row = |share: &ClusterShare| {
-        let mut row = cells(share.row());
+        let mut row = cells(&share.row());
         row[0] = link(&url("/shares", &[("name", &share.name)]), &share.name);
         row
     };
     let columns = ["share~", "served by", "size#", "free#", "used#", "fenced", "connections#"];
-    html!("{}{}", table(&columns, ClusterShare::shown(all, ROWS_MAX).map(row), "There is no share yet."), note)
-}
-
-fn node_row(visit: &Visit<'_>, member: &MemberReport) -> Vec<Html> {
-    let fields = [("node", member.node.as_str())];
-    let button = match member.is_drained() {
-        true => visit.button("Resume", "resume", &fields),
-        false if member.up => {
-            visit.guarded_button("Drain", "Its pool addresses move to other nodes, with their clients.", "drain", &fields)
+    html! {
+        (table(&columns, ClusterShare::shown(all, SHARES_SHOWN).map(row), "There is no share yet."))
+        @if all.len() > SHARES_SHOWN {
+            p.small { "These have the fewest nodes or the least space. " (link("/shares", &format!("All {} shares", all.len()))) }
         }
-        false => Html::default(),
-    };
-    let (state, version) = (or_dash(member.serving.as_ref()), or_dash(member.version.as_ref()));
-    [cells(vec![member.node.clone(), member.address.clone(), member.role_and_state(), state, version]), vec![button]].concat()
+    }
 }

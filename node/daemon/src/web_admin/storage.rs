@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use maud::{Markup, html};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::management_service_server::ManagementService as _;
 use tenure_common::status::tasks::{Usage, time_of};
@@ -9,56 +10,55 @@ use tokio::time::timeout;
 use tonic::{Request, Status};
 
 use super::form::url;
-use super::html::{Html, ROWS_MAX, Visit, cells, html, link, more, table};
+use super::frame::{Visit, cells, link, table, text};
+use super::listing::{Listing, Row};
 
 /// An administrator has to reach a share's settings even while its storage hangs.
 const STORAGE_WITHIN: Duration = Duration::from_secs(8);
+/// Each home costs calls to the storage, so a page measures only so many.
+const HOMES_PER_PAGE: u32 = 200;
 
-pub(super) async fn sections(visit: &Visit<'_>, share: &str) -> Html {
+pub(super) async fn sections(visit: &Visit<'_>, share: &str) -> Markup {
     let (usage, snapshots) = tokio::join!(or_reason(usage(visit, share)), or_reason(snapshots(visit, share)));
-    html!(
-        "<h2>Usage</h2>{}<h2>Snapshots</h2>{}{}",
-        usage,
-        visit.button("Take a snapshot", "take-snapshot", &[("share", share)]),
-        snapshots
-    )
+    html! {
+        h2 { "Usage" }
+        (usage)
+        h2 { "Snapshots" }
+        (visit.button("Take a snapshot", "take-snapshot", &[("share", share)]))
+        (snapshots)
+    }
 }
 
-async fn or_reason(section: impl Future<Output = Result<Html, Status>>) -> Html {
+async fn or_reason(section: impl Future<Output = Result<Markup, Status>>) -> Markup {
     let shown = timeout(STORAGE_WITHIN, section).await.unwrap_or_else(|_| Err(Status::unavailable("The storage does not answer.")));
-    shown.unwrap_or_else(|status| html!(r#"<p class="bad">{}</p>"#, status.message()))
+    shown.unwrap_or_else(|status| html! { p.small { (text(status.message())) } })
 }
 
-async fn usage(visit: &Visit<'_>, share: &str) -> Result<Html, Status> {
+async fn usage(visit: &Visit<'_>, share: &str) -> Result<Markup, Status> {
     let request = pb::ListShareUsageRequest {
         share: share.to_owned(),
         after: visit.query.get("after").to_owned(),
-        page_size: u32::try_from(ROWS_MAX).unwrap_or(0),
+        page_size: HOMES_PER_PAGE,
     };
     let pb::ListShareUsageResponse { folders, more } =
         visit.site.service.list_share_usage(Request::new(request)).await?.into_inner();
-    let next = folders
-        .last()
-        .filter(|_| more)
-        .map(|last| link(&url("/shares", &[("name", share), ("after", &last.home)]), "The next homes"));
-    let rows = folders.into_iter().map(|folder| cells(Usage::of(share, folder).row()));
-    Ok(html!(
-        "{}{}",
-        table(&["folder~", "used#", "quota#", "of quota#", "free#", ""], rows, "There is no home yet."),
-        next.unwrap_or_default()
-    ))
+    let last_home = folders.last().map(|last| last.home.clone()).unwrap_or_default();
+    let rows = folders.into_iter().map(|folder| cells(&Usage::of(share, folder).row()));
+    Ok(html! {
+        (table(&["folder~", "used#", "quota#", "of quota#", "free#", ""], rows, "There is no home yet."))
+        @if more { p.pages { (link(&url("/shares", &[("name", share), ("after", &last_home)]), "The next homes")) } }
+    })
 }
 
-async fn snapshots(visit: &Visit<'_>, share: &str) -> Result<Html, Status> {
+async fn snapshots(visit: &Visit<'_>, share: &str) -> Result<Markup, Status> {
     let request = pb::ListShareSnapshotsRequest { share: share.to_owned() };
-    let mut all = visit.site.service.list_share_snapshots(Request::new(request)).await?.into_inner().snapshots;
-    let filter = if all.len() > ROWS_MAX { visit.filter(&[("find", "Name or date")]) } else { Html::default() };
-    all.retain(|snapshot| visit.matches_filter(&snapshot.name) || visit.matches_filter(&time_of(snapshot)));
-    let row = |snapshot: &pb::ShareSnapshot| {
+    let all = visit.site.service.list_share_snapshots(Request::new(request)).await?.into_inner().snapshots;
+    let row =
+        |snapshot: pb::ShareSnapshot| Row { texts: vec![time_of(&snapshot), snapshot.name.clone()], url: None, item: snapshot };
+    let delete_button = |snapshot: &pb::ShareSnapshot| {
         let fields = [("share", share), ("snapshot", &snapshot.name), ("time", &snapshot.unix_seconds.to_string())];
-        let delete = visit.guarded_button("Delete", "Its versions are lost for good.", "delete-snapshot", &fields);
-        [cells(vec![time_of(snapshot), snapshot.name.clone()]), vec![delete]].concat()
+        visit.guarded_button("Delete", "Its versions are lost for good.", "delete-snapshot", &fields)
     };
-    let listed = table(&["taken (UTC)@", "name~", ""], all.iter().take(ROWS_MAX).map(row), "Found no snapshot.");
-    Ok(html!("{}{}{}", filter, listed, more(all.len() > ROWS_MAX)))
+    let listing = Listing { columns: &["taken (UTC)@", "name~", ""], noun: "snapshot", search: &[("find", "Name or date")] };
+    Ok(listing.show(visit, all.into_iter().map(row).collect(), delete_button))
 }

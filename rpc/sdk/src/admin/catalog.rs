@@ -15,6 +15,7 @@ use crate::proto::v1::console_service_client::ConsoleServiceClient;
 use crate::proto::v1::domain_service_client::DomainServiceClient;
 use crate::proto::v1::fence_service_client::FenceServiceClient;
 use crate::proto::v1::file_server_service_client::FileServerServiceClient;
+use crate::proto::v1::help_desk_service_client::HelpDeskServiceClient;
 use crate::proto::v1::management_service_client::ManagementServiceClient;
 use crate::proto::v1::member_service_client::MemberServiceClient;
 use crate::proto::v1::membership_service_client::MembershipServiceClient;
@@ -57,6 +58,17 @@ impl Admin {
         change_with_plan(ChangeWithPlanRequest) -> ChangeWithPlanResponse;
         /// The last changes of the catalog.
         list_catalog_changes(ListCatalogChangesRequest) -> ListCatalogChangesResponse;
+    }
+
+    calls! { HelpDeskServiceClient:
+        /// Adds a share with the keys of a purpose, and makes its folder.
+        create_share(CreateShareRequest) -> CreateShareResponse;
+        /// Whether a user can read, write and delete a file, and what decides each.
+        explain_access(ExplainAccessRequest) -> ExplainAccessResponse;
+        /// One page of the open files whose path contains a text.
+        search_open_files(SearchOpenFilesRequest) -> SearchOpenFilesResponse;
+        /// One node's traffic of the last hour.
+        read_traffic_history(ReadTrafficHistoryRequest) -> ReadTrafficHistoryResponse;
     }
 
     calls! { FileServerServiceClient:

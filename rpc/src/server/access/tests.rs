@@ -78,6 +78,10 @@ const TABLE: &str = "
     tenure.v1.ManagementService/ListShareUsage             node admin viewer
     tenure.v1.ManagementService/SetWebAdmin                admin
     tenure.v1.ManagementService/SummarizeShares            node admin viewer
+    tenure.v1.HelpDeskService/CreateShare                  admin
+    tenure.v1.HelpDeskService/ExplainAccess                node admin viewer
+    tenure.v1.HelpDeskService/ReadTrafficHistory           node admin viewer
+    tenure.v1.HelpDeskService/SearchOpenFiles              node admin viewer
     tenure.v1.NodeTaskService/RunTask                      node
     tenure.v1.MemberService/*                              node
     tenure.v1.MembershipService/SetMemberAddress           admin
@@ -169,6 +173,7 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             | "tenure.v1.DomainService"
             | "tenure.v1.FenceService"
             | "tenure.v1.MembershipService"
+            | "tenure.v1.HelpDeskService"
             | "tenure.v1.PlanService"
             | "tenure.v1.TrafficService"
             | "tenure.v1.ManagementService"

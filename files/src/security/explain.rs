@@ -1,0 +1,240 @@
+//! Tells an operator whether a user can read, write and delete a file over SMB, and why.
+//!
+//! Each verdict comes from the checks that a client's open passes. This module only names the key,
+//! the mode or the ACL entry behind the verdict.
+
+mod keys;
+mod permissions;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use identity::domain::{Query, look_up};
+use identity::{Accounts, Sid, Token};
+use lease::FileKey;
+use rpc::proto::v1 as pb;
+use storage::{Attributes, Error, Handle, Kind, Named, SmbPath};
+use tenure_boxed::boxed;
+
+use crate::share::{Connecting, Cost, NotConnected, Share};
+use crate::terms::AccessMask;
+
+/// The accounts that one reason names.
+const NAMED_MAX: usize = 12;
+
+/// What a user can do with a file, as far as the share and the file's permissions decide.
+#[derive(Debug)]
+pub struct Explanation {
+    /// For reading, writing and deleting, in that order.
+    pub verdicts: Vec<pb::AccessVerdict>,
+    /// The file, if it exists and the user can reach it.
+    pub file: Option<FileKey>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Action {
+    Read,
+    Write,
+    Delete,
+}
+
+impl Action {
+    const ALL: [Action; 3] = [Action::Read, Action::Write, Action::Delete];
+
+    fn name(self) -> &'static str {
+        match self {
+            Action::Read => "read",
+            Action::Write => "write",
+            Action::Delete => "delete",
+        }
+    }
+
+    /// On a folder, the first two are the rights to list it and to add a file.
+    fn right(self) -> AccessMask {
+        match self {
+            Action::Read => AccessMask::READ_DATA,
+            Action::Write => AccessMask::WRITE_DATA,
+            Action::Delete => AccessMask::DELETE,
+        }
+    }
+}
+
+/// What decides one action.
+#[derive(Debug, Clone)]
+struct Reason {
+    /// A value of `AccessVerdict.cause`.
+    cause: &'static str,
+    /// A sentence without its end.
+    text: String,
+    /// The names of these accounts end the sentence. Their lookup may need a controller, so it
+    /// comes after the work on the file system.
+    accounts: Vec<Sid>,
+}
+
+impl Reason {
+    fn new(cause: &'static str, text: impl Into<String>) -> Reason {
+        Reason { cause, text: text.into(), accounts: Vec::new() }
+    }
+
+    fn naming(self, accounts: impl IntoIterator<Item = Sid>) -> Reason {
+        Reason { accounts: accounts.into_iter().collect(), ..self }
+    }
+
+    async fn sentence(&self, accounts: Accounts<'_>) -> String {
+        if self.accounts.is_empty() {
+            return format!("{}.", self.text);
+        }
+        let shown = &self.accounts[..self.accounts.len().min(NAMED_MAX)];
+        let queries: Vec<Query> = shown.iter().cloned().map(Query::Sid).collect();
+        let mut names = Vec::new();
+        for (sid, named) in shown.iter().zip(look_up(accounts, &queries, false).await) {
+            names.push(match named {
+                Some(named) if named.domain.is_empty() || named.domain == accounts.names.netbios() => named.name,
+                Some(named) => format!("{}\\{}", named.domain, named.name),
+                None => sid.to_string(),
+            });
+        }
+        if self.accounts.len() > NAMED_MAX {
+            names.push(format!("and {} more", self.accounts.len() - NAMED_MAX));
+        }
+        format!("{} {}.", self.text, names.join(", "))
+    }
+}
+
+/// The reason why an action is allowed, or the one why it is refused.
+type Verdict = Result<Reason, Reason>;
+
+/// The verdict for each of [`Action::ALL`], and the file.
+struct Judged {
+    verdicts: Vec<Verdict>,
+    file: Option<FileKey>,
+}
+
+impl Judged {
+    fn refusing_all(reason: Reason) -> Judged {
+        Judged { verdicts: vec![Err(reason); Action::ALL.len()], file: None }
+    }
+}
+
+impl Share {
+    /// Explains a user's access to a path in this share. It changes nothing, and breaks no lease.
+    /// Without an `address`, the key `hosts` is left out.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn explain_access(
+        self: Arc<Self>,
+        client: Connecting<'_>,
+        address: Option<IpAddr>,
+        path: &str,
+    ) -> storage::Result<Explanation> {
+        let Judged { verdicts: judged, file } = self.judge(client, address, path).await?;
+        let mut verdicts = Vec::new();
+        for (action, verdict) in Action::ALL.into_iter().zip(&judged) {
+            let (Ok(reason) | Err(reason)) = verdict;
+            verdicts.push(pb::AccessVerdict {
+                action: action.name().to_owned(),
+                verdict: if verdict.is_ok() { "yes" } else { "no" }.to_owned(),
+                cause: reason.cause.to_owned(),
+                reason: reason.sentence(client.accounts).await,
+            });
+        }
+        Ok(Explanation { verdicts, file })
+    }
+
+    async fn judge(self: Arc<Self>, client: Connecting<'_>, address: Option<IpAddr>, path: &str) -> storage::Result<Judged> {
+        let config = self.config();
+        if let Some(reason) = keys::against_connecting(&config, client.token, address) {
+            return Ok(Judged::refusing_all(reason));
+        }
+        let share = match self.connect(client).await {
+            Ok(share) => share,
+            Err(NotConnected::NoIdentity(why)) => {
+                return Ok(Judged::refusing_all(Reason::new("account", format!("The user cannot connect, because {why}"))));
+            }
+            Err(NotConnected::NoFolder(why)) => {
+                let later = if config.make_folders { ". The node makes a missing folder when its user first connects" } else { "" };
+                return Ok(Judged::refusing_all(Reason::new(
+                    "path",
+                    format!("The share has no folder for the user: {why}{later}"),
+                )));
+            }
+        };
+        let Ok(path) = SmbPath::parse(path) else {
+            return Ok(Judged::refusing_all(Reason::new("path", "SMB does not allow such a name")));
+        };
+        let path = share.in_volume(path);
+        let token = client.token.clone();
+        let connected = Arc::clone(&share);
+        share.run(Cost::Long, move || connected.judge_path(&token, &path)).await
+    }
+
+    /// It blocks.
+    fn judge_path(&self, token: &Token, path: &SmbPath) -> storage::Result<Judged> {
+        let vetoed = || Judged::refusing_all(Reason::new("key", "The share's key veto hides a name in this path"));
+        if !self.reaches(path) {
+            return Ok(vetoed());
+        }
+        if let Some(reason) = self.against_traversing(token, path, &self.volume.descriptors_toward(path)?)? {
+            return Ok(Judged::refusing_all(reason));
+        }
+        let handle = match self.volume.open_existing(path) {
+            Ok(handle) => handle,
+            Err(error) => return Ok(Judged::refusing_all(Reason::new("path", unopened(error)?))),
+        };
+        // A short name or a link can stand for another path.
+        if !self.reaches(&handle.path()) {
+            return Ok(vetoed());
+        }
+        if let Some(reason) = self.against_traversing(token, &handle.path(), handle.above())? {
+            return Ok(Judged::refusing_all(reason));
+        }
+        let verdicts = Action::ALL.into_iter().map(|action| self.judge_action(token, &handle, action));
+        Ok(Judged { verdicts: verdicts.collect::<storage::Result<_>>()?, file: Some(handle.key()) })
+    }
+
+    fn judge_action(&self, token: &Token, handle: &Handle, action: Action) -> storage::Result<Verdict> {
+        if action != Action::Read {
+            if let Some(reason) = keys::against_writing(&self.config(), token) {
+                return Ok(Err(reason));
+            }
+            if self.volume.is_read_only() {
+                return Ok(Err(Reason::new("path", "The node has mounted the share's file system read-only")));
+            }
+        }
+        if action == Action::Delete && self.is_top(&handle.path()) {
+            return Ok(Err(Reason::new("path", "Nobody can delete the top folder of a share")));
+        }
+        if self.is_in_others_bin(token, &handle.with_above()?)? {
+            return Ok(Err(Reason::new("key", "This is in another user's recycle bin, which the key recycle keeps private")));
+        }
+        let mut is_allowed = self.rights(token, Named::File(handle), handle.above())?.contains(action.right());
+        if is_allowed && action == Action::Delete {
+            is_allowed = match self.check_unlink(token, handle) {
+                Err(Error::AccessDenied) => false,
+                checked => checked.map(|()| true)?,
+            };
+        }
+        let reason = self.by_permissions(token, handle, action, is_allowed)?;
+        if !is_allowed {
+            return Ok(Err(reason));
+        }
+        let minds_attribute = action == Action::Delete || action == Action::Write && handle.file_kind() == Kind::File;
+        if minds_attribute && handle.stat()?.attributes.contains(Attributes::READONLY) {
+            return Ok(Err(Reason::new("attribute", "It has the attribute read-only, which attrib -r removes")));
+        }
+        Ok(Ok(reason))
+    }
+}
+
+/// The sentence for a path that names no ordinary file. Other errors are those of the storage.
+fn unopened(error: Error) -> storage::Result<&'static str> {
+    if matches!(error, Error::NotFound | Error::InvalidName) {
+        Ok("No file has this name. Ask about its folder to learn whether the user can add one")
+    } else if matches!(error, Error::PathNotFound | Error::NotDirectory) {
+        Ok("A folder in this path does not exist, or is a symbolic link. For a link, ask about its target")
+    } else if error == Error::AccessDenied {
+        Ok("This is a symbolic link or a special file, or the node's own user may not open it. For a link, ask about its target")
+    } else {
+        Err(error)
+    }
+}

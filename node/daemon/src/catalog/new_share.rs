@@ -1,0 +1,207 @@
+//! Adds a share for a purpose and a group, and makes its folder (docs/browser.md).
+
+mod connect;
+mod folder;
+
+use std::collections::BTreeSet;
+use std::path::{Component, Path};
+use std::sync::Arc;
+
+use rpc::proto::v1 as pb;
+use rpc::proto::v1::change_catalog_request::Change;
+use tenure_catalog::key::{self, Key};
+use tenure_catalog::{Kind, Purpose, Record, Refusal, folder_of, quoted};
+use tonic::{Code, Status};
+
+use self::folder::{Found, NewFolder};
+use super::{CatalogNode, ChangeOptions};
+
+/// The settings of the share that a request adds.
+struct Settings(Vec<pb::CatalogSetting>);
+
+impl Settings {
+    fn is_of(setting: &pb::CatalogSetting, key: &Key) -> bool {
+        Kind::Share.key(setting.key.trim()).is_ok_and(|(name, _)| name == key.name)
+    }
+
+    fn get(&self, key: &Key) -> Option<&str> {
+        let setting = self.0.iter().rfind(|setting| Settings::is_of(setting, key))?;
+        Some(setting.values.first().map_or("", |value| value.trim()))
+    }
+
+    fn set(&mut self, key: &Key, value: &str) {
+        self.0.retain(|setting| !Settings::is_of(setting, key));
+        self.0.insert(0, pb::CatalogSetting { key: key.name.to_owned(), values: vec![value.to_owned()] });
+    }
+
+    /// Sets a key unless the operator has.
+    fn set_default(&mut self, key: &Key, value: &str) {
+        if self.get(key).is_none() {
+            self.set(key, value);
+        }
+    }
+
+    fn has_unix_permissions(&self) -> bool {
+        self.get(key::PERMISSIONS).is_some_and(|value| value.eq_ignore_ascii_case("unix"))
+    }
+
+    /// Adds the keys of a purpose. Returns a warning if this node cannot follow them.
+    fn add_purpose(&mut self, purpose: Purpose) -> Option<String> {
+        if purpose == Purpose::Linux && self.get(key::PERMISSIONS).is_none() && !smb::may_chown() {
+            return Some(
+                "the node does not run as root, so the share has Windows permissions, which also keep NFS clients' modes"
+                    .to_owned(),
+            );
+        }
+        let is_without_unix = purpose == Purpose::Linux && self.get(key::PERMISSIONS).is_some() && !self.has_unix_permissions();
+        if !is_without_unix {
+            for (key, value) in purpose.keys() {
+                self.set_default(key, value);
+            }
+        }
+        None
+    }
+}
+
+fn invalid(why: String) -> Status {
+    Refusal::Invalid(why).into()
+}
+
+/// The share that a request adds.
+fn added_share(request: &mut pb::ChangeWithPlanRequest) -> Result<&mut pb::CatalogRecord, Status> {
+    match request.change.as_mut().and_then(|change| change.change.as_mut()) {
+        Some(Change::Add(record)) if request.undo == 0 && Kind::named(&record.kind) == Ok(Kind::Share) => Ok(record),
+        Some(_) | None => Err(Status::invalid_argument("change: it has to add a share")),
+    }
+}
+
+impl CatalogNode {
+    /// Carries out `CreateShare`, to its end even if the caller leaves.
+    pub(crate) async fn create_share(self: &Arc<Self>, request: pb::CreateShareRequest) -> Result<pb::CreateShareResponse, Status> {
+        rpc::for_caller(Box::pin(Arc::clone(self).create_share_now(request))).await
+    }
+
+    async fn create_share_now(self: Arc<Self>, request: pb::CreateShareRequest) -> Result<pb::CreateShareResponse, Status> {
+        let pb::CreateShareRequest { change, purpose, group, parent } = request;
+        let mut change = change.unwrap_or_default();
+        let purpose = if purpose.trim().is_empty() { None } else { Some(purpose.parse::<Purpose>()?) };
+        let share = added_share(&mut change)?;
+        let name = share.name.trim_start_matches('\u{feff}').trim().to_owned();
+        let mut settings = Settings(std::mem::take(&mut share.settings));
+        let warning = purpose.and_then(|purpose| settings.add_purpose(purpose));
+        if !group.trim().is_empty() {
+            settings.0.push(pb::CatalogSetting { key: format!("{}+", key::ALLOW), values: vec![group.clone()] });
+        }
+
+        // The catalog refuses a name that it has, or recognises the repeat of this request.
+        let is_known = Record::find(&self.newest().await?, Kind::Share, &name).is_some();
+        let typed_path = settings.get(key::PATH).filter(|path| !path.is_empty()).map(str::to_owned);
+        let is_named_by_operator = typed_path.is_some();
+        let mut path = match typed_path {
+            Some(path) => path,
+            None => self.default_path(parent.trim(), &name)?,
+        };
+        if purpose.is_some_and(Purpose::is_personal) && !path.contains("%U") {
+            path = format!("{}/%U", path.trim_end_matches('/'));
+        }
+        settings.set(key::PATH, &path);
+        let is_for_unix_group = purpose == Some(Purpose::Linux) && settings.has_unix_permissions();
+        share.settings = settings.0;
+
+        let folder = folder_of(&Record::new(Kind::Share, &name).with(key::PATH, &path)).filter(|folder| folder.is_absolute());
+        let mut response = match folder.filter(|_| !is_known) {
+            None => self.change_audited(change.clone(), ChangeOptions::default()).await?,
+            Some(path) => {
+                let unix_group = is_for_unix_group.then_some(group.trim());
+                Box::pin(self.add_with_folder(change.clone(), &path, is_named_by_operator, unix_group)).await?
+            }
+        };
+        response.outcome.get_or_insert_default().warnings.extend(warning);
+        let is_added = response.awaits_consent == 0 && change.change.is_some_and(|change| !change.dry_run);
+        let connect = match Record::find(&self.applied(), Kind::Share, &name) {
+            Some(share) if is_added => self.connect_lines(&share).await,
+            Some(_) | None => Vec::new(),
+        };
+        Ok(pb::CreateShareResponse { change: Some(response), connect })
+    }
+
+    /// The path of a folder with the share's name in `parent`, or else in the usual folder.
+    fn default_path(&self, parent: &str, name: &str) -> Result<String, Status> {
+        let is_one_name = matches!(Path::new(name).components().collect::<Vec<_>>()[..], [Component::Normal(_)]);
+        if !is_one_name || name.contains('%') || name.starts_with('.') {
+            return Err(invalid(format!(
+                "{} cannot be the name of the share's folder: choose another name, or set a path",
+                quoted(name)
+            )));
+        }
+        let parent = if parent.is_empty() { self.parents_for_shares().usual } else { Some(parent.into()) };
+        let parent = parent.ok_or_else(|| {
+            invalid("name the folder on the shared storage in which to make it, as in --in /mnt/cephfs".to_owned())
+        })?;
+        Ok(parent.join(name).to_string_lossy().into_owned())
+    }
+
+    /// Makes the folder only once the change has passed its checks and has its consent.
+    async fn add_with_folder(
+        self: &Arc<Self>,
+        change: pb::ChangeWithPlanRequest,
+        path: &Path,
+        is_named_by_operator: bool,
+        unix_group: Option<&str>,
+    ) -> Result<pb::ChangeWithPlanResponse, Status> {
+        let refused = |why: String| Status::from(Refusal::Conflict(format!("the share cannot be served: {why}")));
+        let found = self.look_for_folder(path).await.map_err(refused)?;
+        if found == Found::InUse && !is_named_by_operator {
+            let why = format!("the folder {} has files already. To share them, set it as the share's path", path.display());
+            return Err(Refusal::Conflict(why).into());
+        }
+        // An empty folder under the default name is left from an attempt whose node has died.
+        if found == Found::InUse || found == Found::Empty && is_named_by_operator {
+            return self.change_audited(change, ChangeOptions::default()).await;
+        }
+
+        let planned = self.change_audited(change.clone(), ChangeOptions { lacks_folder: true, ..ChangeOptions::default() }).await?;
+        let gid = match unix_group {
+            Some(group) => Some(self.gid_of(group).await?),
+            None => None,
+        };
+        if planned.awaits_consent != 0 || change.change.as_ref().is_some_and(|change| change.dry_run) {
+            return Ok(planned);
+        }
+
+        let folder = NewFolder { path: path.to_owned(), gid };
+        folder.make().await.map_err(refused)?;
+        tracing::info!(target: "audit", folder = %path.display(), who = rpc::caller_name(), "the node has made the folder of a share");
+        let added = self.change_audited(change, ChangeOptions::default()).await;
+        // After DEADLINE_EXCEEDED the change may still be made, so its folder has to stay.
+        let is_refused =
+            added.as_ref().map_or_else(|status| status.code() != Code::DeadlineExceeded, |added| added.awaits_consent != 0);
+        if is_refused && found == Found::Nothing && !self.may_be_shared(path).await {
+            folder.remove().await;
+        }
+        added
+    }
+
+    /// False if no share uses this folder. Another administrator may have added one meanwhile.
+    async fn may_be_shared(&self, path: &Path) -> bool {
+        let Ok(catalog) = self.newest().await else { return true };
+        Record::all(&catalog, Kind::Share).any(|share| folder_of(&share).is_some_and(|folder| folder == path))
+    }
+
+    async fn gid_of(&self, group: &str) -> Result<u32, Status> {
+        if group.is_empty() {
+            return Err(invalid("a share for Linux needs a group, to which its folder will belong".to_owned()));
+        }
+        let sid = match Record::find(&self.applied(), Kind::Group, group) {
+            Some(record) => record.parsed("sid"),
+            None => self.look_up_names(BTreeSet::from([group.to_owned()])).await?.remove(group),
+        };
+        let gid = match sid.zip(self.front()) {
+            Some((sid, front)) => smb::gid_of_group(front.accounts(), sid).await.map_err(Status::failed_precondition)?,
+            None => None,
+        };
+        let why =
+            format!("a share for Linux needs one group with a gid, and {} is none. Give the group a gid first", quoted(group));
+        gid.ok_or_else(|| Refusal::Conflict(why).into())
+    }
+}

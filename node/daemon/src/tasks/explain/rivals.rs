@@ -1,0 +1,77 @@
+//! What other clients' opens and locks forbid a user who has the rights to a file.
+
+use lease::{Access, FileInfo, FileKey, LockInfo, LockOwner, OpenInfo, Share};
+use raft::Consistency;
+use rpc::proto::v1 as pb;
+use smb::Accounts;
+use smb::domain::{Query, look_up};
+use tonic::Status;
+
+use crate::catalog::CatalogNode;
+
+/// The rights with which an open's share mode counts (MS-FSA 2.1.5.1.2.2).
+const DATA_ACCESS: u32 = Access::READ_DATA | Access::EXECUTE | Access::WRITE_DATA | Access::APPEND_DATA | Access::DELETE;
+
+/// The first open whose share mode forbids an action.
+fn open_against<'a>(file: &'a FileInfo, action: &str) -> Option<&'a OpenInfo> {
+    let needed = match action {
+        "read" => Share::READ,
+        "write" => Share::WRITE,
+        _ => Share::DELETE,
+    };
+    file.opens.iter().find(|open| open.access.0 & DATA_ACCESS != 0 && open.share.0 & needed == 0)
+}
+
+/// The first lock that forbids an action on its bytes. Any lock forbids writing, and an exclusive one also reading.
+fn lock_against<'a>(locks: &'a [LockInfo], action: &str) -> Option<&'a LockInfo> {
+    locks.iter().find(|held| !held.waiting && (action == "write" || action == "read" && held.lock.exclusive))
+}
+
+/// Names an open and its user. The table knows a user of the domain only by the SID.
+async fn described(accounts: Accounts<'_>, open: &OpenInfo) -> String {
+    let mut user = open.user.as_deref().unwrap_or("an unnamed user").to_owned();
+    if let Ok(sid) = user.parse()
+        && let Some(named) = look_up(accounts, &[Query::Sid(sid)], false).await.pop().flatten()
+    {
+        user = format!("{}\\{}", named.domain, named.name);
+    }
+    let state = if open.session.is_none() { ", which waits for its client to reconnect," } else { "" };
+    format!("open {} of {user}{state}", open.id)
+}
+
+impl CatalogNode {
+    /// Changes each `yes` that an open or a lock overrides.
+    pub(super) async fn add_rivals(
+        &self,
+        accounts: Accounts<'_>,
+        file: FileKey,
+        verdicts: &mut [pb::AccessVerdict],
+    ) -> Result<(), Status> {
+        let read = move |state: &lease::State| Some((state.file_info(&file)?, state.locks_on(&file)));
+        let found = self.coordinator.read(Consistency::Stale, read).await.map_err(|why| rpc::status::unavailable(&why))?;
+        let Some((file, locks)) = found else { return Ok(()) };
+        for verdict in verdicts.iter_mut().filter(|verdict| verdict.verdict == "yes") {
+            let action = verdict.action.as_str();
+            let (word, cause, reason) = if file.delete_pending {
+                ("no", "open", "The file is deleted, and goes when its last open is closed.".to_owned())
+            } else if let Some(open) = open_against(&file, action) {
+                ("no", "open", format!("The {} lets no other open {action}.", described(accounts, open).await))
+            } else if let Some(held) = lock_against(&locks, action) {
+                let owner = match file.opens.iter().find(|open| held.owner == LockOwner::Open(open.id)) {
+                    Some(open) => format!("The {}", described(accounts, open).await),
+                    None => "An NFS client".to_owned(),
+                };
+                let range = held.lock.range;
+                let reaches_end = range.offset.saturating_add(range.length) >= i64::MAX.unsigned_abs();
+                let bytes = if reaches_end { "all bytes".to_owned() } else { format!("{} bytes", range.length) };
+                ("partly", "lock", format!("{owner} has locked {bytes} from offset {}.", range.offset))
+            } else {
+                continue;
+            };
+            word.clone_into(&mut verdict.verdict);
+            cause.clone_into(&mut verdict.cause);
+            verdict.reason = reason;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,62 @@
+//! The gRPC service of `help_desk.proto`.
+
+use std::time::Duration;
+
+use raft::MemberStatus;
+use rpc::proto::v1 as pb;
+use rpc::proto::v1::help_desk_service_server::HelpDeskService;
+use tenure_catalog::HELP_DESK_SINCE;
+use tonic::{Request, Response, Status};
+
+use super::clients::Search;
+use super::status_of;
+use crate::catalog::CatalogNode;
+use crate::catalog::service::{Answer, Service};
+
+/// How long a node may take for its history, which is in its memory.
+const HISTORY_WITHIN: Duration = Duration::from_secs(3);
+
+impl CatalogNode {
+    /// A member's traffic of one share. An empty name asks for all shares together.
+    pub(crate) async fn traffic_history_of(
+        &self,
+        member: &MemberStatus,
+        share: &str,
+    ) -> Result<pb::ReadTrafficHistoryResponse, Status> {
+        if member.node == self.config.node {
+            return Ok(self.traffic_history(share));
+        }
+        self.require_level_of(member, HELP_DESK_SINCE).await?;
+        let request = pb::ReadTrafficHistoryRequest { share: share.to_owned() };
+        self.others.clone().within(HISTORY_WITHIN).read_traffic_history(&member.member.address, request).await.map_err(status_of)
+    }
+}
+
+#[tonic::async_trait]
+impl HelpDeskService for Service {
+    async fn create_share(&self, request: Request<pb::CreateShareRequest>) -> Answer<pb::CreateShareResponse> {
+        self.0.create_share(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn explain_access(&self, request: Request<pb::ExplainAccessRequest>) -> Answer<pb::ExplainAccessResponse> {
+        Box::pin(self.0.explain_access(request.into_inner())).await.map(Response::new)
+    }
+
+    async fn search_open_files(&self, request: Request<pb::SearchOpenFilesRequest>) -> Answer<pb::SearchOpenFilesResponse> {
+        let pb::SearchOpenFilesRequest { page, text, is_forwarded } = request.into_inner();
+        let wanted = page.unwrap_or_default();
+        let page = if is_forwarded {
+            self.0.own_open_files(&Search::new(wanted, &text)).await?
+        } else {
+            self.0.open_files(wanted, &text).await?
+        };
+        Ok(Response::new(pb::SearchOpenFilesResponse { page: Some(page) }))
+    }
+
+    async fn read_traffic_history(
+        &self,
+        request: Request<pb::ReadTrafficHistoryRequest>,
+    ) -> Answer<pb::ReadTrafficHistoryResponse> {
+        Ok(Response::new(self.0.traffic_history(request.into_inner().share.trim())))
+    }
+}

@@ -1,0 +1,83 @@
+//! The members of a group, and the page of the two roles. Each is added and removed by itself.
+
+use lease::case;
+use maud::{Markup, html};
+use tenure_catalog::{ADMINISTRATORS, Kind, Record, key};
+use tonic::Status;
+
+use super::changes::ASKS_FIRST;
+use super::form::url;
+use super::frame::{Visit, hidden, link, table, text};
+use super::listing::{Listing, Row};
+use super::records;
+
+/// A form with one field, whose name is `account`.
+fn add_form(visit: &Visit<'_>, action: &str, group: &str, [label, button]: [&str; 2]) -> Markup {
+    let typed = visit.refused_form(action).map_or("", |form| form.get("account"));
+    html! {
+        @if visit.may_change() {
+            form.filter method="post" autocomplete="off" autocapitalize="none" {
+                (visit.form_fields(action))
+                (hidden("group", group))
+                (hidden(ASKS_FIRST, "1"))
+                input name="account" value=(typed) placeholder=(label) aria-label=(label) required;
+                button { (button) }
+            }
+        }
+    }
+}
+
+fn remove_button(visit: &Visit<'_>, action: &str, group: &str, account: &str) -> Markup {
+    visit.button("Remove", action, &[("group", group), ("account", account), (ASKS_FIRST, "1")])
+}
+
+/// Lists users, each with the group's name as that user's record has it.
+fn listed<'a>(visit: &Visit<'_>, members: impl Iterator<Item = (&'a str, &'a str)>) -> Markup {
+    let row = |(user, group): (&'a str, &'a str)| Row {
+        texts: vec![user.to_owned()],
+        url: Some(url("/users", &[("name", user)])),
+        item: (user, group),
+    };
+    let listing = Listing { columns: &["user~", ""], noun: "member", search: &[("find", "Member's name")] };
+    listing.show(visit, members.map(row).collect(), |(user, group)| remove_button(visit, "remove-member", group, user))
+}
+
+pub(super) fn of_group(visit: &Visit<'_>, group: &Record) -> Markup {
+    html! {
+        (add_form(visit, "add-member", &group.name, ["User to add", "Add member"]))
+        (listed(visit, group.list("members").iter().map(|user| (user.as_str(), group.name.as_str()))))
+    }
+}
+
+pub(super) async fn roles_page(visit: &Visit<'_>) -> Result<Markup, Status> {
+    let (name, sid) = ADMINISTRATORS;
+    let users = records::all(visit, Kind::User).await?;
+    let administrators = users.iter().filter_map(|user| {
+        let group = user.list("groups").iter().find(|group| case::same(group, name) || *group == sid)?;
+        Some((user.name.as_str(), group.as_str()))
+    });
+    let catalog = visit.site.node().applied();
+    let domain = Record::find(&catalog, Kind::Domain, "");
+    let server = Record::single(&catalog, Kind::Server);
+    let viewer_row = |viewer: &String| {
+        let page = [(Kind::User, "/users"), (Kind::Group, "/groups")]
+            .into_iter()
+            .find(|(kind, _)| Record::find(&catalog, *kind, viewer).is_some());
+        let name = page.map_or_else(|| text(viewer), |(_, path)| link(&url(path, &[("name", viewer)]), viewer));
+        vec![name, remove_button(visit, "remove-viewer", "", viewer)]
+    };
+    Ok(html! {
+        h1 { "Roles" }
+        h2 { "Administrators" }
+        p { "They can change everything here, and take over any file of a share with Windows permissions." }
+        @if let Some(of_domain) = domain.as_ref().map(|domain| domain.list("administrators")) {
+            p { "So can the domain's own administrators" @for name in of_domain { ", and " (text(name)) } "." }
+        }
+        (add_form(visit, "add-member", name, ["User to add", "Add administrator"]))
+        (listed(visit, administrators))
+        h2 { "Viewers" }
+        p { "They can read every page, with the names of all open files. They can change nothing, and get no right to any file." }
+        (add_form(visit, "add-viewer", "", [r"User or group, as support or EXAMPLE\support", "Add viewer"]))
+        (table(&["user or group~", ""], server.list(key::VIEWERS).iter().map(viewer_row), "There is no viewer."))
+    })
+}

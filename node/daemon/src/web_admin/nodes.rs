@@ -1,0 +1,82 @@
+//! The table of nodes, and the page on which an administrator watches one node drain.
+
+use std::collections::BTreeMap;
+
+use maud::{Markup, html};
+use tenure_catalog::quoted;
+use tenure_common::output::count;
+use tenure_common::status::{ClusterReport, MemberReport, or_dash};
+use tonic::Status;
+
+use super::clients;
+use super::form::url;
+use super::frame::{Page, Visit, cells, link, table};
+
+/// The page of a node that is out of service loads itself again after this time.
+const REFRESH_SECONDS: u32 = 5;
+
+/// `clients` has the number of each node's clients, by the node's name.
+pub(super) fn table_of<'a>(
+    visit: &Visit<'_>,
+    report: &ClusterReport,
+    clients: &BTreeMap<String, u64>,
+    members: impl Iterator<Item = &'a MemberReport>,
+) -> Markup {
+    let pool = report.pool();
+    let row = |member: &MemberReport| {
+        let held = pool.addresses.iter().filter(|address| address.node.as_ref() == Some(&member.node));
+        let mut row = vec![link(&url("/nodes", &[("name", &member.node)]), &member.node)];
+        row.extend(cells(&[
+            member.address.clone(),
+            member.role_and_state(),
+            or_dash(member.serving.as_ref()),
+            held.count().to_string(),
+            or_dash(clients.get(&member.node)),
+            or_dash(member.version.as_ref()),
+        ]));
+        row.push(button(visit, member));
+        row
+    };
+    let columns = ["node", "address~", "role", "state", "pool addresses#", "clients#", "version", ""];
+    table(&columns, members.map(row), "The cluster has not formed yet.")
+}
+
+fn button(visit: &Visit<'_>, member: &MemberReport) -> Markup {
+    let fields = [("node", member.node.as_str())];
+    if member.is_drained() {
+        visit.button("Resume", "resume", &fields)
+    } else if member.up {
+        visit.guarded_button("Drain", "Its pool addresses move to other nodes, with their clients.", "drain", &fields)
+    } else {
+        html! {}
+    }
+}
+
+pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
+    let name = visit.query.get("name");
+    let (report, clients) = visit.site.surveyor.survey_with_clients().await?;
+    let member = report.members.iter().find(|member| member.node == name);
+    let member = member.ok_or_else(|| Status::not_found(format!("There is no node {}.", quoted(name))))?;
+    let (class, state) = match clients.get(name) {
+        _ if !member.up => ("bad", format!("{name} does not answer.")),
+        _ if !member.is_drained() => ("", format!("{name} is in service. Drain it before you work on its machine.")),
+        Some(0) => ("good", format!("{name} is drained, and has no client. You can stop it now.")),
+        Some(left) => {
+            let left = count(*left, "client");
+            (
+                "warning",
+                format!("{name} is drained, and still has {left}. Only those at an address of the pool move by themselves."),
+            )
+        }
+        None => ("warning", format!("{name} is drained, and has not told its number of clients.")),
+    };
+    let content = html! {
+        h1 { "Node " (name) }
+        p #summary class=(class) { (state) }
+        (table_of(visit, &report, &clients, [member].into_iter()))
+        p.links { (link(&format!("/traffic#{name}"), "Its traffic")) }
+        h2 { "Its clients" }
+        (clients::session_list(visit, Some(name)).await?)
+    };
+    Ok(Page { content, refresh_seconds: (member.is_drained() || !member.up).then_some(REFRESH_SECONDS) })
+}

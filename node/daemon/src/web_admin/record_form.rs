@@ -1,0 +1,154 @@
+//! The form that adds or changes a share, a user or a group. Its fields follow from the catalog's keys.
+
+use maud::{Markup, html};
+use tenure_catalog::key::Flag;
+use tenure_catalog::{Kind, Record, Type};
+
+use super::changes::{ALWAYS, ASKS_FIRST};
+use super::form::{Fields, url};
+use super::frame::{Visit, hidden};
+use super::key_help::{GROUPS, KeyGroup};
+
+/// The key, label and help of each field of a user.
+const OF_USER: [[&str; 3]; 5] = [
+    ["password", "New password", ""],
+    ["groups", "Groups", "Separate them with commas."],
+    ["uid", "Unix user id", "NFS and shares with Unix permissions need it."],
+    ["gid", "Unix group id", "The user's primary group."],
+    ["disabled", "Cannot log on", "The user keeps the password, the groups and the files."],
+];
+const GID: [&str; 3] = ["gid", "Unix group id", "Shares for Linux need it."];
+/// A group's own page changes its members one by one.
+const FIRST_MEMBERS: [&str; 3] = ["members", "First members", "Separate them with commas."];
+/// The fields for a new password and for its repetition.
+pub(super) const PASSWORD_FIELDS: [&str; 2] = ["key.password", "repeated"];
+
+/// The fields of a key: one for the typed value, and one for the value that the form has shown.
+pub(super) fn field_names(key: &str) -> [String; 2] {
+    [format!("key.{key}"), format!("was.{key}")]
+}
+
+pub(super) fn shown_value(record: &Record, key: &'static str, of_type: Type) -> String {
+    Flag::of(key, of_type).map_or_else(|| record.list(key).join(", "), |flag| record.flag(&flag).to_string())
+}
+
+/// The form with the action `add` or `set`.
+pub(super) fn form(visit: &Visit<'_>, record: &Record, action: &str) -> Markup {
+    let is_new = action == "add";
+    let refused = visit.refused_form(action);
+    let is_share = record.kind == Kind::Share;
+    let of_account: &[[&str; 3]] = match (record.kind == Kind::User, is_new) {
+        (true, _) => &OF_USER,
+        (false, true) => &[GID, FIRST_MEMBERS],
+        (false, false) => &[GID],
+    };
+    let target = if is_new { visit.path.to_owned() } else { url(visit.path, &[("name", &record.name)]) };
+    let submit = if is_new {
+        "Add"
+    } else if is_share {
+        "Show the plan"
+    } else {
+        "Save"
+    };
+    html! {
+        form.record method="post" action=(target) autocomplete="off" autocapitalize="none" {
+            (visit.form_fields(action))
+            (hidden("kind", record.kind.name()))
+            (hidden(ASKS_FIRST, if is_share { ALWAYS } else { "1" }))
+            @if !is_new { (hidden("name", &record.name)) }
+            fieldset disabled[!visit.may_change()] {
+                @if is_share {
+                    @for (place, group) in GROUPS.iter().enumerate() { (key_group(record, group, place == 0, refused)) }
+                } @else {
+                    div.fields {
+                        @if is_new {
+                            label { span { "Name" } input name="name" value=(refused.map_or("", |form| form.get("name"))) required; }
+                        }
+                        @for [key, label, help] in of_account { (Field { key, label, help, default: "", is_new }.input(record, refused)) }
+                    }
+                }
+            }
+            @if visit.may_change() { button.main { (submit) } }
+        }
+    }
+}
+
+/// A group of keys is folded unless it is the first, or a refused form has changed one of its keys.
+fn key_group(share: &Record, group: &KeyGroup, is_first: bool, refused: Option<&Fields>) -> Markup {
+    // Another id would cut a share off from its open files.
+    let keys = || group.keys.iter().filter(|help| help.key != "id");
+    let set: Vec<&str> = keys().filter(|help| !share.list(&help.key).is_empty()).map(|help| help.key.as_str()).collect();
+    let was_edited = refused.is_some_and(|form| keys().any(|help| typed_value(form, &help.key).is_some()));
+    html! {
+        details.keys open[is_first || was_edited] {
+            summary { (group.title) @if !set.is_empty() { " " span.small { "set: " (set.join(", ")) } } }
+            div.fields {
+                @for help in keys() {
+                    (Field { key: &help.key, label: &help.label, help: &help.help, default: &help.default, is_new: false }.input(share, refused))
+                }
+            }
+        }
+    }
+}
+
+/// The value of a field that the administrator has changed.
+fn typed_value<'a>(form: &'a Fields, key: &str) -> Option<&'a str> {
+    let [name, former] = field_names(key);
+    form.find(&name).filter(|typed| *typed != form.get(&former))
+}
+
+pub(super) fn password_inputs(label: &str, is_required: bool) -> Markup {
+    html! {
+        @for (label, name) in [label, "The password again"].into_iter().zip(PASSWORD_FIELDS) {
+            label { span { (label) } input type="password" name=(name) autocomplete="new-password" required[is_required]; }
+        }
+    }
+}
+
+/// The input for one key.
+struct Field<'a> {
+    key: &'a str,
+    label: &'a str,
+    help: &'a str,
+    /// Empty if the key is unset by default.
+    default: &'a str,
+    /// True in the form that adds a record.
+    is_new: bool,
+}
+
+impl Field<'_> {
+    fn input(&self, record: &Record, refused: Option<&Fields>) -> Markup {
+        let Ok((key, of_type)) = record.kind.key(self.key) else { return html! {} };
+        let [name, former] = field_names(key);
+        let present = shown_value(record, key, of_type);
+        // An untouched field gets the present value, or a second try would undo another's change.
+        let value = refused.and_then(|form| typed_value(form, key)).unwrap_or(&present);
+        let label = html! { span { (self.label) " " code { (key) } } };
+        let default = match self.default {
+            "true" => "on",
+            "false" => "off",
+            other => other,
+        };
+        let help = html! { small { (self.help) @if !default.is_empty() { " Default: " (default) "." } } };
+        html! {
+            (hidden(&former, &present))
+            @if let Type::Flag(_) = of_type {
+                (hidden(&name, "false"))
+                label.flag { input type="checkbox" name=(name) value="true" checked[value == "true"]; (label) (help) }
+            } @else if let Type::Choice(words) = of_type {
+                label {
+                    (label)
+                    select name=(name) {
+                        option value="" { "default" }
+                        @for word in words { option selected[*word == value] { (word) } }
+                    }
+                    (help)
+                }
+            } @else if of_type == Type::Password {
+                (password_inputs(self.label, self.is_new))
+            } @else {
+                label { (label) input name=(name) value=(value); (help) }
+            }
+        }
+    }
+}
