@@ -193,6 +193,12 @@ impl Open {
         if top.is_empty() { path } else { path.seen_from(top).unwrap_or_default() }
     }
 
+    /// The share and the path, as the lists of open files show them.
+    #[doc(hidden)]
+    pub fn listed_path(&self) -> String {
+        format!("{}\\{}", self.share.listed_top(), self.path().for_operators())
+    }
+
     fn live_path(&self) -> SmbPath {
         let path = self.special().map_or_else(|| self.handle.path(), |special| special.path.clone());
         match &self.share.view.version {

@@ -113,6 +113,8 @@ pub struct Slot {
     state: watch::Sender<State>,
     probes: Threads,
     findings: Arc<Mutex<answer::Findings>>,
+    /// Names a private file in the folder. Without the key `permissions`, the share exposes it.
+    ignored_permissions: Mutex<Option<String>>,
     storage: Mutex<Option<storage::Storage>>,
     write_cache: Mutex<Option<storage::WriteCache>>,
     /// Runs the supervisor's calls. They do not share the clients' threads, so that a long queue is
@@ -245,6 +247,7 @@ impl Slot {
             state: watch::Sender::new(State { undecided: true, problems, ..State::default() }),
             probes: Threads::new(PROBES_MAX),
             findings: Arc::default(),
+            ignored_permissions: Mutex::default(),
             storage: Mutex::default(),
             write_cache: Mutex::default(),
             supervisor_thread: Threads::new(1),

@@ -37,7 +37,7 @@ impl Life {
     /// None if the open's share was removed.
     fn listed(&self, client: &Client, file: FileKey, part: &Part) -> Option<ListedOpen> {
         let path = match &part.open {
-            Some(open) => format!("{}\\{}", open.share.listed_top(), open.path()),
+            Some(open) => open.listed_path(),
             // The table's paths begin at the top of the volume.
             None => format!("{}\\", self.service.shares.of_volume(file.volume)?.config().name),
         };

@@ -82,7 +82,7 @@ impl Clients {
         opens.into_iter().map(|(open, session)| pb::OpenFileEntry {
             id: open.id.get(),
             user: session.user_name().to_owned(),
-            path: format!("{}\\{}", open.share.listed_top(), open.path()),
+            path: open.listed_path(),
             access: open.access.bits(),
             address: address_of(&session),
             ..Default::default()

@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import Iterator
 
 from harness.browser import Browser, browsing
-from harness.client import CREATE, READ, connect, logon
+from harness.client import CREATE, connect, logon
 from harness.cluster import AS_ROOT, DENIED, SECRET, WORKS, Cluster
 from harness.forms import PORT, Forms
 from harness.host import equal, has, run, start, until
@@ -42,7 +42,7 @@ def check_a_day_at_the_help_desk() -> None:
         equal(cluster.json("share", "show", "plans")["comment"], "Drafts")
 
     def a_refusal_is_explained() -> None:
-        web.follow("Who can open it?")
+        web.follow("Shares", "plans", "Who can open it?")
         has(web.submit("Check", user="bob"), "allow and read admit only design", "bob is in no group")
         equal(web.column("allowed"), ["no"] * 3)
         with cluster.connect(2, "plans", "ann").open(r"q3\Budget 2027.xlsx", CREATE, shared=1):
@@ -88,7 +88,7 @@ def check_a_day_at_the_help_desk() -> None:
 
         [node] = holders(V4)
         session = logon(V4, "ann")
-        connect(session, "plans").open("busy", access=READ)
+        connect(session, "plans").open("held", CREATE)
         has(web.follow("Overview", f"n{node}"), "is in service", "ann")
         web.look("node")
         has(web.confirm("Drain"), f"n{node} is drained")
@@ -97,6 +97,9 @@ def check_a_day_at_the_help_desk() -> None:
         cluster.settle()
 
     def the_last_administrator_stays() -> None:
+        # An administrator without a password could not log on.
+        (more := cluster.own / "more.toml").write_text('partial = true\n[[user]]\nname = "idle"\ngroups = ["administrators"]')
+        cluster.do("apply", more)
         web.follow("Roles")
         has(web.press("Remove", "ada"), "last administrator")
         web.follow("Users", "ada")
@@ -148,8 +151,8 @@ def check_a_day_at_the_help_desk() -> None:
             web.log_on("ada")
             a_team_gets_a_share()
             a_change_shows_its_plan_first()
-            a_refusal_is_explained()
             a_node_is_serviced()
+            a_refusal_is_explained()
             a_file_is_found_by_a_part_of_its_name()
             the_graphs_show_a_busy_share()
             the_last_administrator_stays()

@@ -29,6 +29,17 @@ def check_each_purpose_gives_a_working_share() -> None:
         cluster.do("share", "add", "short", "--purpose", "office", "recycle=1d")
         equal(cluster.json("share", "show", "short")["recycle"], "1d")
 
+        cluster.do("share", "add", "no-bin", "--purpose", "office", "recycle=false")
+        cluster.do("share", "remove", "no-bin")
+        cluster.do("share", "add", "no-bin", "--mkdir")
+        cluster.do("share", "add", "by-keys", "--group", "staff", "permissions=unix")
+        has(cluster.smbclient("by-keys", "mkdir own; ls own"), "own ")
+        closed = put(cluster.root / "closed", None, 0o700)
+        has(cluster.do("share", "add", "closed", "--purpose", "linux", "--group", "staff"), "keeps its owner and mode")
+        equal(stat.S_IMODE(closed.stat().st_mode), 0o700)
+        cluster.do("share", "add", "unused", "--purpose", "homes", "homes=own")
+        has(cluster.do("share", "why", "//nas/bob", "--user", "bob"), "write   yes", "at the first connect")
+
         put(cluster.root / "old/secret")
         before = sorted(os.listdir(cluster.root))
         has(cluster.do("share", "add", "tried", "--purpose", "office", "--dry-run"), f"{cluster.root}/tried")
@@ -37,6 +48,7 @@ def check_each_purpose_gives_a_working_share() -> None:
             ("exists already", "office", "--purpose", "office"),
             ("is no purpose", "new", "--purpose", "ofice"),
             ("--group is empty", "new", "--group", ""),
+            ("names no group", "new", "--group", ","),
             ("user or group", "new", "--group", "stuff"),
             ("gid", "new", "--purpose", "linux", "--group", "without-gid"),
             ("cannot be the name", "..", "--mkdir"),
@@ -59,6 +71,27 @@ def check_a_node_without_root_makes_a_share_for_linux() -> None:
         has(added, "does not run as root", "mount -t nfs")
         Nfs(1001).make_folder("builds", "out")
         assert (cluster.root / "builds/out").is_dir()
+
+
+def check_a_former_share_warns_of_the_private_files_that_it_exposes() -> None:
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        top = cluster.open_share("old", "permissions=windows")
+        cluster.do("share", "remove", "old")
+        put(top / "private", mode=0o600)
+        has(cluster.do("share", "add", "new", "--path", top), "warning", "has the mode 0600")
+
+
+def check_a_name_that_smb_forbids_is_found_as_the_host_has_it() -> None:
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        top = cluster.open_share("data", "permissions=unix", EXPORTED)
+        put(top / "run 10:30/at 11:00.log")
+        Nfs(1001).open("data/run 10:30", "at 11:00.log", writes=True)
+        for command in (["list", "--find", "0:30/AT"], ["list", "data/run 10:30"]):
+            has(cluster.do("file", *command), "data/run 10:30/at 11:00.log")
+        has(cluster.do("file", "who", top / "run 10:30/at 11:00.log"), "OPEN")
+        has(cluster.do("share", "why", "data/run 10:30/at 11:00.log", "--user", "bob"), "write   yes", "'run 10:30/at 11:00.log'")
 
 
 def check_each_cause_of_a_refusal_is_named() -> None:

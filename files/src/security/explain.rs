@@ -16,11 +16,12 @@ use rpc::proto::v1 as pb;
 use storage::{Attributes, Error, Handle, Kind, Named, SmbPath};
 use tenure_boxed::boxed;
 
-use crate::share::{Connecting, Cost, NotConnected, Share};
+use crate::share::{Connecting, Cost, NotConnected, Share, top};
 use crate::terms::AccessMask;
 
 /// The accounts that one reason names.
 const NAMED_MAX: usize = 12;
+const TOP_STAYS: &str = "Nobody can delete the top folder of a share";
 
 /// What a user can do with a file, as far as the share and the file's permissions decide.
 #[derive(Debug)]
@@ -64,7 +65,7 @@ impl Action {
 struct Reason {
     /// A value of `AccessVerdict.cause`.
     cause: &'static str,
-    /// A sentence without its end.
+    /// The sentence, without the account names and the full stop.
     text: String,
     /// The names of these accounts end the sentence. Their lookup may need a controller, so it
     /// comes after the work on the file system.
@@ -114,6 +115,14 @@ impl Judged {
     fn refusing_all(reason: Reason) -> Judged {
         Judged { verdicts: vec![Err(reason); Action::ALL.len()], file: None }
     }
+
+    fn of_home_to_be_made(path: &str) -> Judged {
+        if !path.is_empty() {
+            return Judged::refusing_all(Reason::new("path", "The user has never connected, and so has no folder yet"));
+        }
+        let made = Reason::new("key", "The share has make_folders=true, so the user gets a folder at the first connect");
+        Judged { verdicts: vec![Ok(made.clone()), Ok(made), Err(Reason::new("path", TOP_STAYS))], file: None }
+    }
 }
 
 impl Share {
@@ -143,49 +152,62 @@ impl Share {
 
     async fn judge(self: Arc<Self>, client: Connecting<'_>, address: Option<IpAddr>, path: &str) -> storage::Result<Judged> {
         let config = self.config();
-        if let Some(reason) = keys::against_connecting(&config, client.token, address) {
+        if let Some(reason) = keys::connect_refusal(&config, client.token, address) {
             return Ok(Judged::refusing_all(reason));
         }
-        let share = match self.connect(client).await {
+        let share = match Arc::clone(&self).connect(client).await {
             Ok(share) => share,
             Err(NotConnected::NoIdentity(why)) => {
                 return Ok(Judged::refusing_all(Reason::new("account", format!("The user cannot connect, because {why}"))));
             }
             Err(NotConnected::NoFolder(why)) => {
-                let later = if config.make_folders { ". The node makes a missing folder when its user first connects" } else { "" };
-                return Ok(Judged::refusing_all(Reason::new(
-                    "path",
-                    format!("The share has no folder for the user: {why}{later}"),
-                )));
+                if self.would_make_home(client).await {
+                    return Ok(Judged::of_home_to_be_made(path));
+                }
+                return Ok(Judged::refusing_all(Reason::new("path", format!("The share has no folder for the user: {why}"))));
             }
         };
-        let Ok(path) = SmbPath::parse(path) else {
-            return Ok(Judged::refusing_all(Reason::new("path", "SMB does not allow such a name")));
-        };
-        let path = share.in_volume(path);
         let token = client.token.clone();
+        let top = share.top().to_string();
+        let typed = if top.is_empty() || path.is_empty() { format!("{top}{path}") } else { format!("{top}\\{path}") };
         let connected = Arc::clone(&share);
-        share.run(Cost::Long, move || connected.judge_path(&token, &path)).await
+        let judge = move || match connected.volume.typed_path(&typed) {
+            Ok(path) => connected.judge_path(&token, &path),
+            Err(_) => Ok(Judged::refusing_all(Reason::new("path", "No file can have such a name"))),
+        };
+        share.run(Cost::Long, judge).await
     }
 
-    /// It blocks.
+    /// True if the user's folder is missing, and the user's first connect would make it.
+    async fn would_make_home(&self, client: Connecting<'_>) -> bool {
+        let config = self.config();
+        let Some(home) = top(&config.top, Some(client.user)) else { return false };
+        if !config.make_folders || self.is_read_only_for(client.token) {
+            return false;
+        }
+        let volume = self.volume.clone();
+        let opened = self.run(Cost::Long, move || volume.open_existing(&SmbPath::default().below(&home)).map(drop)).await;
+        matches!(opened, Err(Error::NotFound | Error::PathNotFound))
+    }
+
+    /// Judges a path of the volume. This function blocks.
     fn judge_path(&self, token: &Token, path: &SmbPath) -> storage::Result<Judged> {
         let vetoed = || Judged::refusing_all(Reason::new("key", "The share's key veto hides a name in this path"));
         if !self.reaches(path) {
             return Ok(vetoed());
         }
-        if let Some(reason) = self.against_traversing(token, path, &self.volume.descriptors_toward(path)?)? {
+        if let Some(reason) = self.traverse_refusal(token, path, &self.volume.descriptors_toward(path)?)? {
             return Ok(Judged::refusing_all(reason));
         }
         let handle = match self.volume.open_existing(path) {
             Ok(handle) => handle,
-            Err(error) => return Ok(Judged::refusing_all(Reason::new("path", unopened(error)?))),
+            Err(error) => return Ok(Judged::refusing_all(Reason::new("path", open_failure_text(error)?))),
         };
         // A short name or a link can stand for another path.
         if !self.reaches(&handle.path()) {
             return Ok(vetoed());
         }
-        if let Some(reason) = self.against_traversing(token, &handle.path(), handle.above())? {
+        if let Some(reason) = self.traverse_refusal(token, &handle.path(), handle.above())? {
             return Ok(Judged::refusing_all(reason));
         }
         let verdicts = Action::ALL.into_iter().map(|action| self.judge_action(token, &handle, action));
@@ -194,7 +216,7 @@ impl Share {
 
     fn judge_action(&self, token: &Token, handle: &Handle, action: Action) -> storage::Result<Verdict> {
         if action != Action::Read {
-            if let Some(reason) = keys::against_writing(&self.config(), token) {
+            if let Some(reason) = keys::write_refusal(&self.config(), token) {
                 return Ok(Err(reason));
             }
             if self.volume.is_read_only() {
@@ -202,7 +224,10 @@ impl Share {
             }
         }
         if action == Action::Delete && self.is_top(&handle.path()) {
-            return Ok(Err(Reason::new("path", "Nobody can delete the top folder of a share")));
+            return Ok(Err(Reason::new("path", TOP_STAYS)));
+        }
+        if action == Action::Delete && handle.is_through_symlink() {
+            return Ok(Err(Reason::new("key", "This is a symbolic link, which no client can delete with follow_symlinks=true")));
         }
         if self.is_in_others_bin(token, &handle.with_above()?)? {
             return Ok(Err(Reason::new("key", "This is in another user's recycle bin, which the key recycle keeps private")));
@@ -218,8 +243,8 @@ impl Share {
         if !is_allowed {
             return Ok(Err(reason));
         }
-        let minds_attribute = action == Action::Delete || action == Action::Write && handle.file_kind() == Kind::File;
-        if minds_attribute && handle.stat()?.attributes.contains(Attributes::READONLY) {
+        let read_only_applies = action == Action::Delete || action == Action::Write && handle.file_kind() == Kind::File;
+        if read_only_applies && handle.stat()?.attributes.contains(Attributes::READONLY) {
             return Ok(Err(Reason::new("attribute", "It has the attribute read-only, which attrib -r removes")));
         }
         Ok(Ok(reason))
@@ -227,7 +252,7 @@ impl Share {
 }
 
 /// The sentence for a path that names no ordinary file. Other errors are those of the storage.
-fn unopened(error: Error) -> storage::Result<&'static str> {
+fn open_failure_text(error: Error) -> storage::Result<&'static str> {
     if matches!(error, Error::NotFound | Error::InvalidName) {
         Ok("No file has this name. Ask about its folder to learn whether the user can add one")
     } else if matches!(error, Error::PathNotFound | Error::NotDirectory) {

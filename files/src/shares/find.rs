@@ -7,7 +7,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use lease::{FileKey, case};
 use rpc::proto::v1 as pb;
-use storage::{Error, SmbPath, Threads};
+use storage::{Error, Name, SmbPath, Threads};
+use tenure_boxed::boxed;
 use tokio::time::timeout;
 
 use super::{Shares, Slot};
@@ -28,6 +29,21 @@ pub(super) async fn find(shares: &Shares, request: pb::FindFileRequest) -> pb::F
     }
     let places = join_all(places.iter().map(|(slot, path)| place(slot, path))).await;
     pb::FindFileResponse { places, has_shares: shares.iter().next().is_some() }
+}
+
+impl Shares {
+    /// A path of the lease table with the host's names. The table has short names for those that SMB
+    /// forbids. They stay if the file is gone, or if its storage does not answer in time.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn path_for_operators(&self, file: FileKey, in_table: &str) -> String {
+        let served = self.of_volume(file.volume).filter(|slot| slot.is_working()).and_then(|slot| slot.served_now());
+        let path = SmbPath::parse(in_table).ok().filter(|path| path.names().iter().any(Name::may_stand_for_another));
+        let Some((share, path)) = served.zip(path) else { return in_table.to_owned() };
+        let volume = share.volume.clone();
+        let real = in_time(share.run(Cost::Long, move || Ok(volume.open_known(&path, &file)?.path().for_operators()))).await;
+        real.unwrap_or_else(|_| in_table.to_owned())
+    }
 }
 
 /// The shares whose folder a path of the host leads into, each with the rest of the path. Either may be written with symbolic links.
@@ -85,7 +101,7 @@ fn normal(path: &str) -> String {
 async fn look_up(slot: &Slot, path: String) -> Result<Option<FileKey>, String> {
     let share = slot.served_now().filter(|_| slot.is_working()).ok_or("the node does not serve the share; run tenure doctor")?;
     let volume = share.volume.clone();
-    in_time(share.run(Cost::Long, move || match SmbPath::parse(&path).and_then(|path| volume.lookup(&path)) {
+    in_time(share.run(Cost::Long, move || match volume.typed_path(&path).and_then(|path| volume.lookup(&path)) {
         Ok(lookup) => Ok(lookup.found.map(|found| found.key(volume.id()))),
         Err(Error::NotFound | Error::PathNotFound | Error::InvalidName) => Ok(None),
         Err(error) => Err(error),

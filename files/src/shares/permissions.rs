@@ -7,6 +7,7 @@ use rustix::thread::CapabilitySet;
 use storage::Volume;
 use storage::samba::{SURVEY_ENTRIES_MAX, Survey};
 
+use super::Slot;
 use crate::rules::{Permissions, ShareSpec};
 
 /// How long the node looks through a folder that was never a share. The command that adds the share waits for it.
@@ -28,6 +29,16 @@ pub(super) fn check(share: &ShareSpec, established: bool) -> storage::Result<Res
             Ok(Ok(found.unwrap_or_else(|error| Some(format!("its permissions cannot be read: {error}")))))
         }
         None => Ok(ignored(share, SURVEY_WITHIN)?.map_or(Ok(None), Err)),
+    }
+}
+
+impl Slot {
+    /// The warning for a served share that ignores its folder's permissions without saying so.
+    pub(super) fn ignored_permissions(&self) -> Option<String> {
+        if self.config().permissions.is_some() {
+            return None;
+        }
+        self.ignored_permissions.lock().clone()
     }
 }
 

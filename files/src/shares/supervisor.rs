@@ -69,8 +69,6 @@ struct Supervisor<'a> {
     logged: Vec<String>,
     begun: Instant,
     migrated: bool,
-    /// The permissions that the folder has, and that the share ignores unless its key `permissions` says otherwise.
-    ignored: Option<String>,
     /// Set once the node has tried to claim the folder.
     claimant: Option<claim::Claimant>,
     rival: Option<claim::Rival>,
@@ -123,7 +121,6 @@ async fn run(
         logged: Vec::new(),
         begun: Instant::now(),
         migrated: false,
-        ignored: None,
         claimant: None,
         rival: None,
     };
@@ -259,7 +256,7 @@ impl Supervisor<'_> {
     async fn check_permissions(&mut self, established: bool) -> storage::Result<Option<String>> {
         let config = self.slot.config();
         let findings = self.on_path(move |_| permissions::check(&config, established)).await?;
-        self.ignored = findings.clone().ok().flatten();
+        *self.slot.ignored_permissions.lock() = findings.clone().ok().flatten();
         Ok(findings.err())
     }
 
@@ -413,7 +410,7 @@ impl Supervisor<'_> {
 
     /// Shows the state to clients and operators, and logs each new problem.
     fn report(&mut self, mut state: State) {
-        state.problems.extend(self.ignored.clone().filter(|_| state.served.is_some() && self.slot.config().permissions.is_none()));
+        state.problems.extend(self.slot.ignored_permissions().filter(|_| state.served.is_some()));
         if !state.undecided || self.begun.elapsed() > QUIET_FOR {
             let how = if state.served.is_some() { "served with a warning" } else { "not served" };
             for problem in state.problems.iter().filter(|problem| !self.logged.contains(problem)) {

@@ -24,7 +24,8 @@ impl Shares {
         let Some(share) = slot.served_now().filter(|_| slot.is_working()) else { return Vec::new() };
         let reviewed = timeout(REVIEW_WITHIN, self.review_share(&share, true)).await;
         let late = reviewed.err().map(|_| "its file system is slow, so tenure doctor may show further warnings later".to_owned());
-        slot.registration.warnings.all().into_iter().chain(late.filter(|_| has_keys_to_review(&share))).collect()
+        let warnings = slot.registration.warnings.all().into_iter().chain(slot.ignored_permissions());
+        warnings.chain(late.filter(|_| has_keys_to_review(&share))).collect()
     }
 
     /// `is_new` after a start or a change. Later reviews leave out what only an operator can change.

@@ -269,7 +269,7 @@ impl Life {
             entries.extend(of_file.filter(|(_, open)| open.id.get() > after).map(|(transient, open)| pb::OpenFileEntry {
                 id: open.id.get(),
                 user: self.name_of(&transient.user),
-                path: format!("{}\\{}", open.share.listed_top(), open.path()),
+                path: open.listed_path(),
                 access: transient.purpose.rights().bits(),
                 address: machine.address.to_string(),
                 node: 0,

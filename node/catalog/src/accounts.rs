@@ -115,7 +115,7 @@ impl Draft {
             .any(|name| !server.list(key::VIEWERS).contains(name));
         for logon in self.all(Kind::WebLogon) {
             // The catalog does not know through which entry a user of the domain is a viewer.
-            if has_lost_viewer && logon.flag(key::ONLY_VIEWS) {
+            if has_lost_viewer && logon.flag(key::IS_VIEWER) {
                 self.delete(Kind::WebLogon, &logon.name);
             }
             let Some(before) = logon.text("user").and_then(|name| Record::find(&self.base, Kind::User, name)) else { continue };

@@ -184,6 +184,6 @@ pub const FILES_IMPORTED: &Flag = &Flag::new("files_imported", false, 0);
 /// Of the authority: its rotation goes past the first step.
 pub const PROCEEDS: &Flag = &Flag::new("proceeds", false, 0);
 /// Of a logon in a browser: its user has logged on as a viewer.
-pub const ONLY_VIEWS: &Flag = &Flag::new("only_views", false, 0);
+pub const IS_VIEWER: &Flag = &Flag::new("is_viewer", false, 0);
 /// Of a newcomer: the leader has made it a member.
 pub const ADDED: &Flag = &Flag::new("added", false, 0);

@@ -15,11 +15,12 @@ pub fn viewer_sids(catalog: &Catalog) -> Vec<Sid> {
 
 impl Draft {
     fn is_enabled_administrator(&self, user: &Record) -> bool {
-        !user.flag(key::DISABLED) && group_sids(self, user).iter().any(|sid| sid.to_string() == ADMINISTRATORS.1)
+        let can_log_on = !user.flag(key::DISABLED) && user.text("password_hash").is_some();
+        can_log_on && group_sids(self, user).iter().any(|sid| sid.to_string() == ADMINISTRATORS.1)
     }
 
-    /// Refuses a change after which the administrator who makes it might have nobody to let them
-    /// back in. Only the catalog's users count as others, because the domain's are not all known.
+    /// Refuses a change that takes the role from the last administrator. Only the catalog's users
+    /// count as others, because the node cannot list the domain's.
     pub fn keep_an_administrator(&self, author: &str) -> Result<(), Refusal> {
         let may_lose_role = match Record::find(&self.base, Kind::User, author) {
             Some(_) => self.get(Kind::User, author).is_none_or(|user| !self.is_enabled_administrator(&user)),

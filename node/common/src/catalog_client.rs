@@ -162,14 +162,14 @@ pub async fn submit(cluster: &Admin, edit: Edit, manner: Manner) -> Result<Chang
             }
             response => response?,
         };
-        if let Some(changed) = settle(response, &mut request, manner)? {
+        if let Some(changed) = result_or_consent(response, &mut request, manner)? {
             return Ok(changed);
         }
     }
 }
 
-/// Adds a share with the keys of a purpose, and has a node make its folder. `request` lacks the
-/// change, which adds `share`.
+/// Adds a share with the keys of a purpose, and has a node make its folder. This function fills
+/// in `request.change`.
 pub async fn create_share(
     cluster: &Admin,
     share: pb::CatalogRecord,
@@ -181,7 +181,7 @@ pub async fn create_share(
     loop {
         request.change = Some(change.clone());
         let created = cluster.repeating(|endpoint| patient.create_share(endpoint, request.clone())).await?;
-        if let Some(changed) = settle(created.change.unwrap_or_default(), &mut change, manner)? {
+        if let Some(changed) = result_or_consent(created.change.unwrap_or_default(), &mut change, manner)? {
             return Ok((changed, created.connect));
         }
     }
@@ -199,7 +199,7 @@ fn request_for(edit: Edit, manner: Manner) -> pb::ChangeWithPlanRequest {
 
 /// The result of a change. None if the person has just agreed to its risks, so that `request` has
 /// to be sent again. The node asks once more if another change has altered the risks meanwhile.
-fn settle(
+fn result_or_consent(
     response: pb::ChangeWithPlanResponse,
     request: &mut pb::ChangeWithPlanRequest,
     manner: Manner,

@@ -14,7 +14,7 @@ fn by_listing(key: &str, list: &[Sid], token: &Token) -> Option<Reason> {
 }
 
 /// None if the share lets the user connect with SMB.
-pub(super) fn against_connecting(share: &ShareSpec, token: &Token, address: Option<IpAddr>) -> Option<Reason> {
+pub(super) fn connect_refusal(share: &ShareSpec, token: &Token, address: Option<IpAddr>) -> Option<Reason> {
     if let Some(address) = address.filter(|address| !share.admits_host(Some(*address))) {
         return Some(Reason::new("key", format!("The share's key hosts has no network with {address}")));
     }
@@ -30,7 +30,7 @@ pub(super) fn against_connecting(share: &ShareSpec, token: &Token, address: Opti
 }
 
 /// None if the share's keys let a connected user change files.
-pub(super) fn against_writing(share: &ShareSpec, token: &Token) -> Option<Reason> {
+pub(super) fn write_refusal(share: &ShareSpec, token: &Token) -> Option<Reason> {
     if !share.is_read_only_for(token) {
         return None;
     }

@@ -22,7 +22,7 @@ impl Share {
     }
 
     /// None if the user may traverse these folders, which lead from the root of the volume to `path`.
-    pub(super) fn against_traversing(&self, token: &Token, path: &SmbPath, folders: &[Vec<u8>]) -> storage::Result<Option<Reason>> {
+    pub(super) fn traverse_refusal(&self, token: &Token, path: &SmbPath, folders: &[Vec<u8>]) -> storage::Result<Option<Reason>> {
         let actor = self.actor(token)?;
         let traverses = |folder: &Vec<u8>| {
             let folder = std::slice::from_ref(folder);
@@ -99,7 +99,7 @@ impl Share {
     }
 }
 
-/// Names the first entry that speaks of the user and the right, because that one counts.
+/// Names the first ACE that matches the user and the right, because the access check stops there.
 fn by_acl(acl: &Descriptor, token: &Token, right: AccessMask, name: &str) -> Reason {
     if acl.list.is_empty() {
         return Reason::new("acl", format!("The ACL of {name} is null, which allows everything"));

@@ -165,6 +165,14 @@ impl SmbPath {
         SmbPath::of_names(self.names.clone(), None)
     }
 
+    /// The path as operators know it from the host, without the short names that stand for names
+    /// which SMB forbids.
+    #[doc(hidden)]
+    pub fn for_operators(&self) -> String {
+        let names = self.names.iter().map(|name| name.for_posix(true)).collect::<Vec<_>>().join("\\");
+        self.stream_name().map_or_else(|| names.clone(), |stream| format!("{names}:{stream}"))
+    }
+
     /// The directory that the file is in; none for the root.
     pub fn parent(&self) -> Option<SmbPath> {
         let (_, above) = self.names.split_last()?;

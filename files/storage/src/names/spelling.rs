@@ -30,6 +30,17 @@ impl Volume {
         self.respelled_by(path, Name::may_stand_for_another, posix_spelling)
     }
 
+    /// The path that an operator means, with backslashes between its names. The text may have the
+    /// host's names that SMB forbids, such as `run 10:30`, unless it names a stream that exists.
+    #[doc(hidden)]
+    pub fn typed_path(&self, text: &str) -> Result<SmbPath> {
+        let exists = |path: &SmbPath| self.lookup(path).is_ok_and(|lookup| lookup.found.is_some());
+        match SmbPath::parse(text) {
+            Ok(path) if path.stream().is_none() || exists(&path) => Ok(path),
+            Ok(_) | Err(_) => SmbPath::parse_posix(text),
+        }
+    }
+
     fn respelled_by(
         &self,
         path: SmbPath,

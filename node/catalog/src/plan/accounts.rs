@@ -84,7 +84,7 @@ pub(super) fn add_settings(plan: &mut Plan, kind: Kind, before: Option<&Record>,
         for name in only_in(after, before, key::VIEWERS) {
             plan.risk(
                 Effect::Gain,
-                format!("{} can read the pages in the browser, with the names of all open files", quoted(name)),
+                format!("{} can read the pages in the browser, and so learn the names and permissions of files", quoted(name)),
             );
         }
         for name in only_in(before, after, key::VIEWERS) {

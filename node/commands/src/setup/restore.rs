@@ -76,6 +76,7 @@ pub(crate) async fn restore(asked: &Restore) -> Result<(), Failure> {
     );
     let complete = |text: String| former.map_or_else(|| text.clone(), |former| carried_over(former, &text, machine));
     let done = write(machine, &state, (&authority.cluster, node, listen), &members, &files, complete)?;
+    eprintln!("If the shares are on CephFS, run tenure fence setup on each new machine. A saved table has no key for the fence.");
     output::print(&SetUp { token: Some(token.text()), ..done }, machine.output)
 }
 

@@ -78,6 +78,9 @@ pub(super) async fn run(asked: ShareAdd) -> Result<(), Failure> {
                 .to_owned(),
         ));
     }
+    if has_path && parent.is_some() {
+        return Err(Failure::Usage("--in and a path both name the folder: leave one out".to_owned()));
+    }
     // A script's empty variable must not open the share to everybody.
     if group.as_ref().is_some_and(|group| group.trim().is_empty()) {
         return Err(Failure::Usage("--group is empty: name a group, or leave it out to admit every user".to_owned()));

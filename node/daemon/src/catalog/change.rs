@@ -36,7 +36,8 @@ enum Edit {
     Undo(u64),
 }
 
-/// The consent to a plan without risks. That to a plan with risks is always odd.
+/// The consent to a plan without risks. The consent to a plan with risks is odd, so this even
+/// number cannot equal one.
 const CONSENT_WITHOUT_RISKS: u64 = 2;
 
 /// The options of a change that only the node's own code sets.
@@ -44,9 +45,9 @@ const CONSENT_WITHOUT_RISKS: u64 = 2;
 pub(crate) struct ChangeOptions {
     /// The change waits for consent even if its plan has no risk.
     pub(crate) always_asks: bool,
-    /// The new share's folder is not made yet. So the node only plans the change, and does not ask
-    /// the members about it.
-    pub(crate) lacks_folder: bool,
+    /// The node plans the change, and neither makes it nor asks the members. They would refuse a new
+    /// share whose folder is not made yet.
+    pub(crate) plans_only: bool,
 }
 
 async fn pause() {
@@ -169,7 +170,7 @@ impl CatalogNode {
             None => return Err(Status::invalid_argument("change: the request names none")),
         });
         let author = Author { who: rpc::caller_name(), address: rpc::caller().place(), what, time: smb::domain::now() };
-        let is_trial = dry_run || options.lacks_folder;
+        let is_trial = dry_run || options.plans_only;
         let prepare = |draft: Draft| async {
             let unchanged = draft.clone();
             let (draft, mut drafted) = self.draft(draft, Arc::clone(&edit), &author, options).await?;
@@ -295,7 +296,7 @@ impl CatalogNode {
         }
         let shares = checked.iter().filter(|record| record.kind == Kind::Share).filter_map(|share| share.parsed(key::ID)).collect();
         // An import changes nothing for the nodes.
-        if !imports && !options.lacks_folder && !checked.is_empty() {
+        if !imports && !options.plans_only && !checked.is_empty() {
             warnings.extend(self.check_with_members(checked, &draft).await?);
         }
         let outcome = pb::ChangeCatalogResponse { differences, differences_count, warnings, ..Default::default() };

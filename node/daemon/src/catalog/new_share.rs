@@ -10,7 +10,7 @@ use std::sync::Arc;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use tenure_catalog::key::{self, Key};
-use tenure_catalog::{Kind, Purpose, Record, Refusal, folder_of, quoted};
+use tenure_catalog::{Kind, Purpose, Record, Refusal, folder_of, quoted, truth};
 use tonic::{Code, Status};
 
 use self::folder::{Found, NewFolder};
@@ -47,19 +47,37 @@ impl Settings {
 
     /// Adds the keys of a purpose. Returns a warning if this node cannot follow them.
     fn add_purpose(&mut self, purpose: Purpose) -> Option<String> {
-        if purpose == Purpose::Linux && self.get(key::PERMISSIONS).is_none() && !smb::may_chown() {
-            return Some(
-                "the node does not run as root, so the share has Windows permissions, which also keep NFS clients' modes"
-                    .to_owned(),
-            );
+        if purpose == Purpose::Linux && !self.has_unix_permissions() {
+            // The other keys of this purpose count only with Unix permissions.
+            if self.get(key::PERMISSIONS).is_some() {
+                return None;
+            }
+            if !smb::may_chown() {
+                return Some(
+                    "the node does not run as root, so the share has Windows permissions in place of Unix ones".to_owned(),
+                );
+            }
         }
-        let is_without_unix = purpose == Purpose::Linux && self.get(key::PERMISSIONS).is_some() && !self.has_unix_permissions();
-        if !is_without_unix {
-            for (key, value) in purpose.keys() {
+        let has_no_bin = self.get(key::RECYCLE).is_some_and(|age| age.is_empty() || truth(age).is_ok_and(|is_on| !is_on));
+        for (key, value) in purpose.keys() {
+            if !(has_no_bin && key == key::RECYCLE_EXCEPT) {
                 self.set_default(key, value);
             }
         }
         None
+    }
+
+    /// Admits the members of a group. An empty name admits every user.
+    fn admit(&mut self, group: &str) -> Result<(), Status> {
+        if group.is_empty() {
+            return Ok(());
+        }
+        // The catalog drops the separators of a list, and a list without names would admit everybody.
+        if !group.chars().any(char::is_alphanumeric) {
+            return Err(invalid(format!("{} names no group: write one such as staff", quoted(group))));
+        }
+        self.0.push(pb::CatalogSetting { key: format!("{}+", key::ALLOW), values: vec![group.to_owned()] });
+        Ok(())
     }
 }
 
@@ -89,15 +107,12 @@ impl CatalogNode {
         let name = share.name.trim_start_matches('\u{feff}').trim().to_owned();
         let mut settings = Settings(std::mem::take(&mut share.settings));
         let warning = purpose.and_then(|purpose| settings.add_purpose(purpose));
-        if !group.trim().is_empty() {
-            settings.0.push(pb::CatalogSetting { key: format!("{}+", key::ALLOW), values: vec![group.clone()] });
-        }
+        let group = group.trim();
+        settings.admit(group)?;
 
-        // The catalog refuses a name that it has, or recognises the repeat of this request.
-        let is_known = Record::find(&self.newest().await?, Kind::Share, &name).is_some();
-        let typed_path = settings.get(key::PATH).filter(|path| !path.is_empty()).map(str::to_owned);
-        let is_named_by_operator = typed_path.is_some();
-        let mut path = match typed_path {
+        let explicit_path = settings.get(key::PATH).filter(|path| !path.is_empty()).map(str::to_owned);
+        let has_explicit_path = explicit_path.is_some();
+        let mut path = match explicit_path {
             Some(path) => path,
             None => self.default_path(parent.trim(), &name)?,
         };
@@ -105,16 +120,21 @@ impl CatalogNode {
             path = format!("{}/%U", path.trim_end_matches('/'));
         }
         settings.set(key::PATH, &path);
-        let is_for_unix_group = purpose == Some(Purpose::Linux) && settings.has_unix_permissions();
+        // With Unix permissions, nobody could write to a folder that belongs to the node alone.
+        let is_for_group = purpose == Some(Purpose::Linux) || !group.is_empty();
+        let needs_group_owner = is_for_group && settings.has_unix_permissions() && !path.contains("%U");
         share.settings = settings.0;
 
-        let folder = folder_of(&Record::new(Kind::Share, &name).with(key::PATH, &path)).filter(|folder| folder.is_absolute());
-        let mut response = match folder.filter(|_| !is_known) {
-            None => self.change_audited(change.clone(), ChangeOptions::default()).await?,
-            Some(path) => {
-                let unix_group = is_for_unix_group.then_some(group.trim());
-                Box::pin(self.add_with_folder(change.clone(), &path, is_named_by_operator, unix_group)).await?
+        // An existing share needs no folder. The catalog then refuses the name, or recognises a
+        // repeated request.
+        let exists = Record::find(&self.newest().await?, Kind::Share, &name).is_some();
+        let folder = folder_of(&Record::new(Kind::Share, &name).with(key::PATH, &path));
+        let mut response = match folder {
+            Some(folder) if folder.is_absolute() && !exists => {
+                let owning_group = needs_group_owner.then_some(group);
+                Box::pin(self.add_with_folder(change.clone(), &folder, has_explicit_path, owning_group)).await?
             }
+            Some(_) | None => self.change_audited(change.clone(), ChangeOptions::default()).await?,
         };
         response.outcome.get_or_insert_default().warnings.extend(warning);
         let is_added = response.awaits_consent == 0 && change.change.is_some_and(|change| !change.dry_run);
@@ -125,7 +145,7 @@ impl CatalogNode {
         Ok(pb::CreateShareResponse { change: Some(response), connect })
     }
 
-    /// The path of a folder with the share's name in `parent`, or else in the usual folder.
+    /// The path of a folder with the share's name in `parent`, or else in the default parent.
     fn default_path(&self, parent: &str, name: &str) -> Result<String, Status> {
         let is_one_name = matches!(Path::new(name).components().collect::<Vec<_>>()[..], [Component::Normal(_)]);
         if !is_one_name || name.contains('%') || name.starts_with('.') {
@@ -134,34 +154,42 @@ impl CatalogNode {
                 quoted(name)
             )));
         }
-        let parent = if parent.is_empty() { self.parents_for_shares().usual } else { Some(parent.into()) };
+        let parent = if parent.is_empty() { self.parents_for_shares().default } else { Some(parent.into()) };
         let parent = parent.ok_or_else(|| {
             invalid("name the folder on the shared storage in which to make it, as in --in /mnt/cephfs".to_owned())
         })?;
         Ok(parent.join(name).to_string_lossy().into_owned())
     }
 
-    /// Makes the folder only once the change has passed its checks and has its consent.
+    /// Makes a missing folder only once the change has passed its checks and has its consent. An
+    /// existing folder keeps its owner and its mode.
     async fn add_with_folder(
         self: &Arc<Self>,
         change: pb::ChangeWithPlanRequest,
         path: &Path,
-        is_named_by_operator: bool,
-        unix_group: Option<&str>,
+        has_explicit_path: bool,
+        owning_group: Option<&str>,
     ) -> Result<pb::ChangeWithPlanResponse, Status> {
         let refused = |why: String| Status::from(Refusal::Conflict(format!("the share cannot be served: {why}")));
         let found = self.look_for_folder(path).await.map_err(refused)?;
-        if found == Found::InUse && !is_named_by_operator {
+        if found == Found::NotEmpty && !has_explicit_path {
             let why = format!("the folder {} has files already. To share them, set it as the share's path", path.display());
             return Err(Refusal::Conflict(why).into());
         }
-        // An empty folder under the default name is left from an attempt whose node has died.
-        if found == Found::InUse || found == Found::Empty && is_named_by_operator {
-            return self.change_audited(change, ChangeOptions::default()).await;
+        if found != Found::Nothing {
+            let mut added = self.change_audited(change, ChangeOptions::default()).await?;
+            if owning_group.is_some() {
+                let warning = format!(
+                    "the folder {} exists, and keeps its owner and mode: check that the group can write to it",
+                    path.display()
+                );
+                added.outcome.get_or_insert_default().warnings.push(warning);
+            }
+            return Ok(added);
         }
 
-        let planned = self.change_audited(change.clone(), ChangeOptions { lacks_folder: true, ..ChangeOptions::default() }).await?;
-        let gid = match unix_group {
+        let planned = self.change_audited(change.clone(), ChangeOptions { plans_only: true, ..ChangeOptions::default() }).await?;
+        let gid = match owning_group {
             Some(group) => Some(self.gid_of(group).await?),
             None => None,
         };
@@ -173,17 +201,20 @@ impl CatalogNode {
         folder.make().await.map_err(refused)?;
         tracing::info!(target: "audit", folder = %path.display(), who = rpc::caller_name(), "the node has made the folder of a share");
         let added = self.change_audited(change, ChangeOptions::default()).await;
-        // After DEADLINE_EXCEEDED the change may still be made, so its folder has to stay.
-        let is_refused =
-            added.as_ref().map_or_else(|status| status.code() != Code::DeadlineExceeded, |added| added.awaits_consent != 0);
-        if is_refused && found == Found::Nothing && !self.may_be_shared(path).await {
+        let is_refused = match &added {
+            Ok(added) => added.awaits_consent != 0,
+            // After DEADLINE_EXCEEDED the change may still be made, so its folder has to stay.
+            Err(status) => status.code() != Code::DeadlineExceeded,
+        };
+        if is_refused && !self.may_be_in_use(path).await {
             folder.remove().await;
         }
         added
     }
 
-    /// False if no share uses this folder. Another administrator may have added one meanwhile.
-    async fn may_be_shared(&self, path: &Path) -> bool {
+    /// True if a share uses this folder, or if the catalog cannot be read. Another administrator may
+    /// have added such a share meanwhile.
+    async fn may_be_in_use(&self, path: &Path) -> bool {
         let Ok(catalog) = self.newest().await else { return true };
         Record::all(&catalog, Kind::Share).any(|share| folder_of(&share).is_some_and(|folder| folder == path))
     }
@@ -200,8 +231,10 @@ impl CatalogNode {
             Some((sid, front)) => smb::gid_of_group(front.accounts(), sid).await.map_err(Status::failed_precondition)?,
             None => None,
         };
-        let why =
-            format!("a share for Linux needs one group with a gid, and {} is none. Give the group a gid first", quoted(group));
+        let why = format!(
+            "a share with Unix permissions needs one group with a gid, and {} is none. Give the group a gid first",
+            quoted(group)
+        );
         gid.ok_or_else(|| Refusal::Conflict(why).into())
     }
 }

@@ -67,7 +67,7 @@ impl CatalogNode {
             0 => described(asked.and_then(|asked| asked.change.as_ref())),
             number => format!("undo change {number}"),
         };
-        if options.lacks_folder || asked.is_some_and(|asked| asked.dry_run) {
+        if options.plans_only || asked.is_some_and(|asked| asked.dry_run) {
             return self.change(request, what, options).await;
         }
         let node = Arc::clone(self);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -15,6 +16,7 @@ use smb::{is_at_or_below, means_user};
 use tenure_catalog::{HELP_DESK_SINCE, quoted};
 use tenure_common::output::{count, some_of};
 use tenure_common::status::file_path;
+use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Status};
 
 use crate::catalog::CatalogNode;
@@ -22,6 +24,8 @@ use crate::catalog::CatalogNode;
 const OPENS_PER_PAGE: u32 = 5000;
 /// How long a node may take for a page.
 const PAGE_WITHIN: Duration = Duration::from_secs(4);
+/// How long it asks the storage for the real names behind short ones.
+const HOST_NAMES_WITHIN: Duration = Duration::from_secs(1);
 const CLOSED_AT_ONCE: usize = 16;
 
 /// The start of an NFS client's name in the list of sessions, before its address.
@@ -38,9 +42,10 @@ pub(super) struct Search {
     text: String,
 }
 
-/// A path in one case, and with one kind of separator.
+/// A path in one case, with one kind of separator, and without the characters that Macs send for
+/// `:` and the like.
 fn comparable(path: &str) -> String {
-    case::fold(path).replace('/', "\\")
+    case::fold(&smb::without_private_characters(path)).replace('/', "\\")
 }
 
 impl Search {
@@ -88,7 +93,8 @@ fn meant_user<'a>(name: &'a str, connected: &BTreeSet<&'a str>) -> Result<&'a st
 impl CatalogNode {
     /// One page of the opens of this node's clients.
     pub(super) async fn own_open_files(&self, search: &Search) -> Result<pb::ListOpenFilesResponse, Status> {
-        let Some(clients) = self.clients() else { return Ok(pb::ListOpenFilesResponse::default()) };
+        let Some((front, clients)) = self.front().zip(self.clients()) else { return Ok(pb::ListOpenFilesResponse::default()) };
+        let deadline = Instant::now() + HOST_NAMES_WITHIN;
         // A node may have a million opens, and the runtime's other tasks must not wait for them.
         let (of_smb, mut of_nfs) = tokio::task::block_in_place(|| {
             let of_smb = clients.smb.open_files(search.wanted.after).filter(|open| search.finds(open));
@@ -96,11 +102,15 @@ impl CatalogNode {
         });
         // The table applies no entry during a read, so each read is short.
         for opens in of_nfs.chunks_mut(OPENS_PER_PAGE as usize) {
-            let files: Vec<_> = opens.iter_mut().map(|open| open.unnamed.take()).collect();
+            let files: Vec<_> = opens.iter().map(|open| open.unnamed.clone()).collect();
             let names = move |state: &lease::State| files.iter().map(|file| state.name_of(file.as_ref()?).cloned()).collect();
-            let names: Vec<_> =
+            let names: Vec<Option<Arc<str>>> =
                 self.coordinator.read(Consistency::Stale, names).await.map_err(|why| rpc::status::unavailable(&why))?;
-            opens.iter_mut().zip(names).for_each(|(open, name)| open.entry.path.push_str(&name.unwrap_or_default()));
+            for (open, name) in opens.iter_mut().zip(names) {
+                let Some((file, name)) = open.unnamed.take().zip(name) else { continue };
+                let real = timeout_at(deadline, front.shares.path_for_operators(file, &name)).await;
+                open.entry.path.push_str(real.as_deref().unwrap_or(&name));
+            }
         }
         let opens = of_smb.into_iter().chain(of_nfs.into_iter().map(|open| open.entry));
         Ok(search.page(opens.map(|open| pb::OpenFileEntry { node: self.config.node.get(), ..open })))

@@ -3,7 +3,7 @@
 //! The file service judges the share's keys and the file's permissions. This module finds the user
 //! and the share, and adds what other clients' opens and locks forbid.
 
-mod rivals;
+mod conflicts;
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -45,7 +45,7 @@ async fn find_user(accounts: Accounts<'_>, written: &str) -> Result<User, Status
     let name = format!("{}\\{}", named.domain, named.name);
     let token = accounts.domain().ok_or_else(unknown)?.token_from_directory(&named).await;
     let token = token.map_err(|why| Status::failed_precondition(format!("cannot read the groups of {}: {why}", quoted(&name))))?;
-    Ok(User { name, token: Some(token) })
+    Ok(User { name, token })
 }
 
 /// What the share's keys demand of a client, whoever its user is.
@@ -79,7 +79,7 @@ impl CatalogNode {
                 Some(written.parse::<IpAddr>().map_err(wrong)?.to_canonical())
             }
         };
-        let (share, path) = self.share_and_path(&request.path).await?;
+        let (share, path) = self.share_and_path(&request.path, request.user.trim()).await?;
         self.follow_newest().await?;
         let front = self.front().filter(|front| front.shares.named(&share.name).is_some_and(|slot| slot.is_working()));
         let Some(front) = front else { return self.forward_explanation(request).await };
@@ -89,14 +89,20 @@ impl CatalogNode {
     }
 
     /// Reads `share/folder/file`, a UNC path or an `smb://` address. The path gets backslashes.
-    async fn share_and_path(&self, written: &str) -> Result<(Record, String), Status> {
+    async fn share_and_path(&self, written: &str, user: &str) -> Result<(Record, String), Status> {
         let parsed = file_path::parse(written).map_err(|failure| Status::invalid_argument(failure.to_string()))?;
         let whole = format!("{}/{}", parsed.share, parsed.path);
         let mut names = whole.split(['/', '\\']).filter(|name| !["", "."].contains(name));
-        let share = self.share_named(names.next().unwrap_or_default()).await.map_err(|status| {
-            let advice = if status.code() == Code::NotFound { ". Write the path as SHARE/FOLDER/FILE" } else { "" };
-            Status::new(status.code(), format!("{}{advice}", status.message()))
-        })?;
+        let name = names.next().unwrap_or_default();
+        let share = match self.share_named(name).await {
+            Err(status) if status.code() == Code::NotFound => {
+                // With the key `homes`, a user connects under the own name.
+                let is_own_name = user.rsplit('\\').next().is_some_and(|user| lease::case::same(user, name));
+                let homes = Record::all(&self.applied(), Kind::Share).find(|share| is_own_name && share.text(key::HOMES).is_some());
+                homes.ok_or_else(|| Status::not_found(format!("{}. Write the path as SHARE/FOLDER/FILE", status.message())))?
+            }
+            found => found?,
+        };
         Ok((share, names.collect::<Vec<_>>().join("\\")))
     }
 
@@ -118,7 +124,7 @@ impl CatalogNode {
                 action: action.to_owned(),
                 verdict: "no".to_owned(),
                 cause: "account".to_owned(),
-                reason: "The user is disabled, or has no password.".to_owned(),
+                reason: "The account cannot log on: it is disabled, locked or expired, or has no password.".to_owned(),
             };
             return Ok(pb::ExplainAccessResponse { verdicts: ACTIONS.map(refusal).into(), notes });
         };
@@ -129,7 +135,7 @@ impl CatalogNode {
         let mut explained =
             explained.map_err(|error| Status::failed_precondition(format!("cannot read the file's permissions: {error}")))?;
         if let Some(file) = explained.file {
-            self.add_rivals(front.accounts(), file, &mut explained.verdicts).await?;
+            self.apply_conflicts(front.accounts(), file, &mut explained.verdicts).await?;
         }
         Ok(pb::ExplainAccessResponse { verdicts: explained.verdicts, notes })
     }
@@ -150,6 +156,6 @@ impl CatalogNode {
                 answer => return answer,
             }
         }
-        Err(Status::failed_precondition("no node serves the share now, so nobody can open it: tenure doctor says why"))
+        Err(Status::failed_precondition("no node of this version that answers serves the share now: tenure doctor says why"))
     }
 }

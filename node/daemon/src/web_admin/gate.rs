@@ -60,7 +60,7 @@ fn shown(status: StatusCode, page: Markup) -> Response {
 
 /// A page in its frame, below the result of an action.
 fn framed(visit: &Visit<'_>, status: StatusCode, message: &Markup, page: &Page) -> Response {
-    // Without the address, a browser would send the page's form again.
+    // The header names a URL, or else the browser could repeat the POST.
     let refresh = page.refresh_seconds.map(|seconds| [(REFRESH, format!("{seconds}; url={}", visit.url_with(&[])))]);
     (refresh, shown(status, visit.frame(message, &page.content))).into_response()
 }
@@ -79,7 +79,7 @@ fn code_of(status: &Status) -> StatusCode {
 /// Fails with the cause unless the browser says that the request comes from these pages.
 fn check_origin(headers: &HeaderMap) -> Result<(), String> {
     let header = |name: &str| headers.get(name).map(|value| printable(&String::from_utf8_lossy(value.as_bytes())));
-    // No page can set this header, and it holds whatever a proxy does to `Host`.
+    // No page can set this header. It stays correct even if a proxy rewrites `Host`.
     if let Some(site) = header("sec-fetch-site") {
         return if site == "same-origin" { Ok(()) } else { Err(format!("its origin is another site (Sec-Fetch-Site: {site})")) };
     }

@@ -24,7 +24,7 @@ pub(super) struct KeyHelp {
     pub(super) label: String,
     /// Empty if the key is unset by default.
     pub(super) default: String,
-    /// The first sentence of the key's meaning.
+    /// The first sentence of the key's meaning. Keys and values in it are between backticks.
     pub(super) help: String,
 }
 
@@ -33,8 +33,10 @@ fn groups_in(manual: &str) -> Vec<KeyGroup> {
     let mut text = String::new();
     let mut row = Vec::new();
     for event in Parser::new_ext(manual, Options::ENABLE_TABLES) {
-        if let Event::Text(part) | Event::Code(part) = &event {
+        if let Event::Text(part) = &event {
             text.push_str(part);
+        } else if let Event::Code(code) = &event {
+            text.extend(["`", code, "`"]);
         } else if matches!(event, Event::Start(Tag::Heading { .. } | Tag::TableCell)) {
             text.clear();
         } else if event == Event::End(TagEnd::Heading(HeadingLevel::H2)) {
@@ -48,7 +50,7 @@ fn groups_in(manual: &str) -> Vec<KeyGroup> {
             && let [key, default, label, meaning] = &row[..]
         {
             let help = format!("{}.", meaning.split(". ").next().unwrap_or_default());
-            group.keys.push(KeyHelp { key: key.clone(), label: label.clone(), default: default.clone(), help });
+            group.keys.push(KeyHelp { key: key.replace('`', ""), label: label.clone(), default: default.replace('`', ""), help });
         }
     }
     groups
@@ -70,12 +72,12 @@ mod tests {
     }
 
     #[test]
-    fn help_is_the_first_sentence_without_its_markup() {
+    fn help_is_the_first_sentence_without_its_links() {
         let groups = groups_in(
             "## Space\n\n| a | b | c | d |\n| - | - | - | - |\n| `size` | | Quota | The [size](x.md), as `2TB`. More |\n",
         );
         let expected =
-            KeyHelp { key: "size".into(), label: "Quota".into(), default: String::new(), help: "The size, as 2TB.".into() };
+            KeyHelp { key: "size".into(), label: "Quota".into(), default: String::new(), help: "The size, as `2TB`.".into() };
         assert_eq!((&*groups[0].title, &groups[0].keys[..]), ("Space", &[expected][..]));
     }
 }

@@ -16,7 +16,7 @@ use super::Site;
 use crate::catalog::CatalogNode;
 
 const LOGON_LASTS: Duration = Duration::from_secs(8 * 3600);
-/// A further logon ends the oldest, and a viewer's before an administrator's.
+/// At this limit a new logon ends the oldest one. Viewers' logons end first.
 const LOGONS_MAX: usize = 256;
 /// A machine gets so many wrong passwords on each node, and then has to wait.
 const GUESSES_MAX: u32 = 10;
@@ -96,8 +96,8 @@ impl Site {
         let [name, valid_by] = ["user", "valid_by"].map(|key| record.text(key).unwrap_or_default().to_owned());
         let user = Administrator { name, valid_by };
         let role = user.role(accounts, &viewer_sids(&catalog));
-        // A viewer who has become an administrator proves the password again.
-        let role = role.map(|role| if record.flag(key::ONLY_VIEWS) { PageRole::Viewer } else { role });
+        // A viewer's cookie never gains rights, so a promoted user has to log on again.
+        let role = role.map(|role| if record.flag(key::IS_VIEWER) { PageRole::Viewer } else { role });
         Ok(role.map(|role| Logon { name: user.name, role, cookie: cookie.to_owned() }))
     }
 
@@ -115,16 +115,16 @@ impl Site {
         })?;
         self.guesses.note_success(host);
         let cookie = hex(&rand::random::<[u8; 32]>());
-        let only_views = user.role(accounts, &viewers) != Some(PageRole::Administrator);
+        let is_viewer = user.role(accounts, &viewers) != Some(PageRole::Administrator);
         let record = Record::new(Kind::WebLogon, record_name(&cookie))
             .with("user", &user.name)
             .with("valid_by", &user.valid_by)
-            .with(key::ONLY_VIEWS, only_views);
+            .with(key::IS_VIEWER, is_viewer);
         let add = |draft: &mut Draft| {
             let mut known = draft.all(Kind::WebLogon);
             let time = now();
             let has_ended = |logon: &Record| logon.parsed("until") <= Some(time);
-            known.sort_by_key(|logon| (has_ended(logon), logon.flag(key::ONLY_VIEWS), Reverse(logon.parsed::<u64>("until"))));
+            known.sort_by_key(|logon| (has_ended(logon), logon.flag(key::IS_VIEWER), Reverse(logon.parsed::<u64>("until"))));
             let staying = known.partition_point(|logon| !has_ended(logon)).min(LOGONS_MAX - 1);
             known[staying..].iter().for_each(|logon| draft.delete(Kind::WebLogon, &logon.name));
             // `tenure web disable` may have come first, and has to end every logon.
@@ -133,13 +133,15 @@ impl Site {
             }
         };
         self.node().update_logons(add).await?;
-        tracing::info!(target: "audit", from = %peer, who = user.name, only_views, "an administrator has logged on in a browser");
+        let role = if is_viewer { "a viewer" } else { "an administrator" };
+        tracing::info!(target: "audit", from = %peer, who = user.name, "{role} has logged on in a browser");
         Ok(cookie)
     }
 
     pub(super) async fn log_off(&self, peer: SocketAddr, logon: &Logon) -> Result<(), Status> {
         self.node().update_logons(|draft| draft.delete(Kind::WebLogon, &record_name(&logon.cookie))).await?;
-        tracing::info!(target: "audit", from = %peer, who = logon.name, "an administrator has logged off in a browser");
+        let role = if logon.role == PageRole::Viewer { "a viewer" } else { "an administrator" };
+        tracing::info!(target: "audit", from = %peer, who = logon.name, "{role} has logged off in a browser");
         Ok(())
     }
 }

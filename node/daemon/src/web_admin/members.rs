@@ -76,7 +76,7 @@ pub(super) async fn roles_page(visit: &Visit<'_>) -> Result<Markup, Status> {
         (add_form(visit, "add-member", name, ["User to add", "Add administrator"]))
         (listed(visit, administrators))
         h2 { "Viewers" }
-        p { "They can read every page, with the names of all open files. They can change nothing, and get no right to any file." }
+        p { "They can read every page, and so learn the names and permissions of files. They can change nothing, and read no file's content." }
         (add_form(visit, "add-viewer", "", [r"User or group, as support or EXAMPLE\support", "Add viewer"]))
         (table(&["user or group~", ""], server.list(key::VIEWERS).iter().map(viewer_row), "There is no viewer."))
     })

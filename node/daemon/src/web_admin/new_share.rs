@@ -20,8 +20,8 @@ pub(super) async fn form(visit: &Visit<'_>) -> Result<Markup, Status> {
     let parents = visit.site.node().parents_for_shares();
     let refused = visit.refused_form(ACTION);
     let typed = |name: &str| refused.map_or("", |form| form.get(name));
-    let usual_parent = parents.usual.as_deref().and_then(Path::to_str).unwrap_or_default();
-    let parent = refused.map_or(usual_parent, |form| form.get("parent"));
+    let default_parent = parents.default.as_deref().and_then(Path::to_str).unwrap_or_default();
+    let parent = refused.map_or(default_parent, |form| form.get("parent"));
     let chosen = typed("purpose").parse().unwrap_or(Purpose::Office);
     let field = |name: &str, label: &str, help: &str| html! { label { span { (label) } input name=(name) value=(typed(name)); small { (help) } } };
     Ok(html! {

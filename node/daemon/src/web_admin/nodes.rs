@@ -57,9 +57,12 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
     let (report, clients) = visit.site.surveyor.survey_with_clients().await?;
     let member = report.members.iter().find(|member| member.node == name);
     let member = member.ok_or_else(|| Status::not_found(format!("There is no node {}.", quoted(name))))?;
+    let is_in_service = member.up && member.serving == Some(rpc::Ready::Yes.to_string());
     let (class, state) = match clients.get(name) {
         _ if !member.up => ("bad", format!("{name} does not answer.")),
-        _ if !member.is_drained() => ("", format!("{name} is in service. Drain it before you work on its machine.")),
+        _ if is_in_service => ("", format!("{name} is in service. Drain it before you work on its machine.")),
+        // A drained leader passes through this state while it hands its leadership over.
+        _ if !member.is_drained() => ("warning", format!("{name} is not ready at this moment.")),
         Some(0) => ("good", format!("{name} is drained, and has no client. You can stop it now.")),
         Some(left) => {
             let left = count(*left, "client");
@@ -78,5 +81,5 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
         h2 { "Its clients" }
         (clients::session_list(visit, Some(name)).await?)
     };
-    Ok(Page { content, refresh_seconds: (member.is_drained() || !member.up).then_some(REFRESH_SECONDS) })
+    Ok(Page { content, refresh_seconds: (!is_in_service).then_some(REFRESH_SECONDS) })
 }

@@ -129,7 +129,14 @@ impl Field<'_> {
             "false" => "off",
             other => other,
         };
-        let help = html! { small { (self.help) @if !default.is_empty() { " Default: " (default) "." } } };
+        let help = html! {
+            small {
+                @for (place, part) in self.help.split('`').enumerate() {
+                    @if place % 2 == 1 { code { (part) } } @else { (part) }
+                }
+                @if !default.is_empty() { " Default: " (default) "." }
+            }
+        };
         html! {
             (hidden(&former, &present))
             @if let Type::Flag(_) = of_type {

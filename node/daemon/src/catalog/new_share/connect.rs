@@ -37,20 +37,21 @@ impl Server {
         let in_url = if is_ipv6 { format!("[{host}]") } else { host.clone() };
         // A UNC path cannot have colons.
         let in_unc = if is_ipv6 { format!("{}.ipv6-literal.net", host.replace(':', "-")) } else { host.clone() };
-        let unless = |port: u16, usual: u16, prefix: &str| if port == usual { String::new() } else { format!("{prefix}{port}") };
+        let port_option =
+            |port: u16, usual: u16, prefix: &str| if port == usual { String::new() } else { format!("{prefix}{port}") };
         let mut lines = Vec::new();
         if share.flag(key::SMB) {
             let unc = format!(r"\\{in_unc}\{name}");
             let on_windows = if *smb_port == SMB_PORT { unc } else { format!("net use * \"{unc}\" /tcpport:{smb_port}") };
             lines.push(("Windows", on_windows));
-            let port = unless(*smb_port, SMB_PORT, ":");
+            let port = port_option(*smb_port, SMB_PORT, ":");
             lines.push(("macOS", format!("smb://{in_url}{port}/{}", utf8_percent_encode(name, ENCODED_IN_URL))));
-            let port = unless(*smb_port, SMB_PORT, ",port=");
+            let port = port_option(*smb_port, SMB_PORT, ",port=");
             lines.push(("Linux", format!("mount -t cifs -o user=NAME{port} {} /mnt", shell_word(&format!("//{host}/{name}")))));
         }
         if share.text(key::NFS).is_some() {
             let security = share.text(key::NFS_SECURITY).map(|security| format!(",sec={security}")).unwrap_or_default();
-            let port = unless(*nfs_port, NFS_PORT, ",port=");
+            let port = port_option(*nfs_port, NFS_PORT, ",port=");
             let source = shell_word(&format!("{in_url}:/{name}"));
             lines.push(("Linux with NFS", format!("mount -t nfs -o vers=4.2{security}{port} {source} /mnt")));
         }

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, DirBuilder, File, Permissions};
+use std::fs::{self, DirBuilder, DirEntry, File, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
@@ -15,6 +15,7 @@ use tenure_catalog::{Kind, Record, folder_of};
 use crate::catalog::CatalogNode;
 use crate::catalog::files::on_own_thread;
 
+const NODES_FOLDER: &str = ".tenure";
 const MODE: u32 = 0o755;
 /// The group may write, and new files inherit the group.
 const MODE_FOR_GROUP: u32 = 0o2770;
@@ -24,19 +25,20 @@ const MODE_FOR_GROUP: u32 = 0o2770;
 pub(super) enum Found {
     Nothing,
     Empty,
-    InUse,
+    NotEmpty,
 }
 
 /// The folders in which the node could make a share's folder.
 #[derive(Debug)]
 pub(crate) struct Parents {
-    /// The one to take if the operator names none. None if several are as likely.
-    pub(crate) usual: Option<PathBuf>,
+    /// The one to take if the operator names none. None if no share gives a hint, and several mounts
+    /// or roots remain.
+    pub(crate) default: Option<PathBuf>,
     pub(crate) all: BTreeSet<PathBuf>,
 }
 
 impl CatalogNode {
-    /// The usual folder is the one with the most shares. Without any, it is the only mount below the
+    /// The default is the one with the most shares. Without any, it is the only mount below the
     /// `share_roots`, or else the only root. This touches no storage, which might hang.
     pub(crate) fn parents_for_shares(&self) -> Parents {
         let roots = &self.config.share_roots;
@@ -57,7 +59,7 @@ impl CatalogNode {
         let most_used = share_counts.iter().min_by_key(|(_, count)| Reverse(**count)).map(|(parent, _)| parent.clone());
         let others = if mounts.is_empty() { roots.iter().cloned().collect() } else { mounts };
         let only_other = if others.len() == 1 { others.first().cloned() } else { None };
-        Parents { usual: most_used.or(only_other), all: share_counts.into_keys().chain(others).collect() }
+        Parents { default: most_used.or(only_other), all: share_counts.into_keys().chain(others).collect() }
     }
 
     /// Fails if no share may have a folder at this path. The error is for operators.
@@ -67,8 +69,10 @@ impl CatalogNode {
         on_own_thread(move || match fs::symlink_metadata(&path) {
             Ok(found) => {
                 node.allowed_folder(&path)?;
-                let is_empty = found.is_dir() && fs::read_dir(&path).is_ok_and(|mut entries| entries.next().is_none());
-                Ok(if is_empty { Found::Empty } else { Found::InUse })
+                // A removed share leaves the node's own folder behind.
+                let is_of_node = |entry: io::Result<DirEntry>| entry.is_ok_and(|entry| entry.file_name() == NODES_FOLDER);
+                let is_empty = found.is_dir() && fs::read_dir(&path).is_ok_and(|mut entries| entries.all(is_of_node));
+                Ok(if is_empty { Found::Empty } else { Found::NotEmpty })
             }
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 let (parent, name) =
@@ -102,10 +106,17 @@ impl NewFolder {
     }
 
     fn make_now(&self) -> io::Result<()> {
-        match DirBuilder::new().mode(MODE).create(&self.path) {
-            Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
-            Ok(()) | Err(_) => {}
+        DirBuilder::new().mode(MODE).create(&self.path)?;
+        let completed = self.complete();
+        if completed.is_err() {
+            // A second attempt would take the folder as it is.
+            fs::remove_dir(&self.path)?;
         }
+        completed
+    }
+
+    /// Gives the new folder its group and its mode.
+    fn complete(&self) -> io::Result<()> {
         // Somebody who can write to the parent must not redirect the change of group with a link.
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let folder = File::from(rustix::fs::open(&self.path, flags, Mode::empty())?);

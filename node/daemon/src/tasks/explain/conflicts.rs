@@ -1,6 +1,6 @@
 //! What other clients' opens and locks forbid a user who has the rights to a file.
 
-use lease::{Access, FileInfo, FileKey, LockInfo, LockOwner, OpenInfo, Share};
+use lease::{Access, FileInfo, FileKey, LeaseInfo, LockInfo, LockOwner, OpenInfo, OplockLevel, Share};
 use raft::Consistency;
 use rpc::proto::v1 as pb;
 use smb::Accounts;
@@ -12,18 +12,28 @@ use crate::catalog::CatalogNode;
 /// The rights with which an open's share mode counts (MS-FSA 2.1.5.1.2.2).
 const DATA_ACCESS: u32 = Access::READ_DATA | Access::EXECUTE | Access::WRITE_DATA | Access::APPEND_DATA | Access::DELETE;
 
-/// The first open whose share mode forbids an action.
-fn open_against<'a>(file: &'a FileInfo, action: &str) -> Option<&'a OpenInfo> {
+/// An open whose share mode forbids an action. One that is surely in use comes first.
+fn conflicting_open<'a>(file: &'a FileInfo, action: &str) -> Option<&'a OpenInfo> {
     let needed = match action {
         "read" => Share::READ,
+        // No share mode of a folder keeps a user from adding a file.
+        "write" if file.directory => return None,
         "write" => Share::WRITE,
         _ => Share::DELETE,
     };
-    file.opens.iter().find(|open| open.access.0 & DATA_ACCESS != 0 && open.share.0 & needed == 0)
+    let conflicting = file.opens.iter().filter(|open| open.access.0 & DATA_ACCESS != 0 && open.share.0 & needed == 0);
+    conflicting.min_by_key(|open| may_be_cached(file, open))
+}
+
+/// True if the client may keep this open after its program has closed the file. A break ends such
+/// an open, and only the client knows whether it is one.
+fn may_be_cached(file: &FileInfo, open: &OpenInfo) -> bool {
+    let is_own = |lease: &&LeaseInfo| open.key == Some(lease.key) && lease.client == open.client;
+    open.oplock == OplockLevel::Batch || file.leases.iter().filter(is_own).any(|lease| lease.state.handles())
 }
 
 /// The first lock that forbids an action on its bytes. Any lock forbids writing, and an exclusive one also reading.
-fn lock_against<'a>(locks: &'a [LockInfo], action: &str) -> Option<&'a LockInfo> {
+fn conflicting_lock<'a>(locks: &'a [LockInfo], action: &str) -> Option<&'a LockInfo> {
     locks.iter().find(|held| !held.waiting && (action == "write" || action == "read" && held.lock.exclusive))
 }
 
@@ -41,7 +51,7 @@ async fn described(accounts: Accounts<'_>, open: &OpenInfo) -> String {
 
 impl CatalogNode {
     /// Changes each `yes` that an open or a lock overrides.
-    pub(super) async fn add_rivals(
+    pub(super) async fn apply_conflicts(
         &self,
         accounts: Accounts<'_>,
         file: FileKey,
@@ -54,9 +64,10 @@ impl CatalogNode {
             let action = verdict.action.as_str();
             let (word, cause, reason) = if file.delete_pending {
                 ("no", "open", "The file is deleted, and goes when its last open is closed.".to_owned())
-            } else if let Some(open) = open_against(&file, action) {
-                ("no", "open", format!("The {} lets no other open {action}.", described(accounts, open).await))
-            } else if let Some(held) = lock_against(&locks, action) {
+            } else if let Some(open) = conflicting_open(&file, action) {
+                let unless = if may_be_cached(&file, open) { ", unless its program has closed the file by now" } else { "" };
+                ("no", "open", format!("The {} lets no other open {action}{unless}.", described(accounts, open).await))
+            } else if let Some(held) = conflicting_lock(&locks, action) {
                 let owner = match file.opens.iter().find(|open| held.owner == LockOwner::Open(open.id)) {
                     Some(open) => format!("The {}", described(accounts, open).await),
                     None => "An NFS client".to_owned(),
