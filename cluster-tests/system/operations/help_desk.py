@@ -66,16 +66,18 @@ def check_a_day_at_the_help_desk() -> None:
     def the_graphs_show_a_busy_share() -> None:
         client = cluster.connect(3, "plans", "ann")
 
-        def shows_traffic() -> bool:
+        def shows_writes() -> bool:
             client.put("busy", bytes(60_000))
-            return "storage" in web.visit("/traffic") and "plans" in web.column("share")
+            web.visit("/traffic?share=plans")
+            # The first chart of data is the cluster's, and the last one is n3's.
+            cluster_wide, *_, of_node = web.page.locator("figcaption .second").all_inner_texts()
+            return "KiB/s" in cluster_wide and "KiB/s" in of_node
 
-        until("the page shows the client and its share", shows_traffic)
+        until("the graphs show the writes", shows_writes)
+        has(web.follow("All shares"), "ann", "storage")
         equal(web.page.locator("figure svg").count(), 3 * 4)
         web.look("traffic")
         has(web.follow("plans"), "Traffic of plans", "ann")
-        written = web.page.locator("figcaption .second").all_inner_texts()
-        assert written[0] != "written 0 B/s" != written[3], written
         web.visit("/traffic?share=share")
         equal(set(web.page.locator("figcaption .second").all_inner_texts()) - {"written –"}, {"written 0 B/s"})
 
@@ -89,7 +91,9 @@ def check_a_day_at_the_help_desk() -> None:
         [node] = holders(V4)
         session = logon(V4, "ann")
         connect(session, "plans").open("held", CREATE)
-        has(web.follow("Overview", f"n{node}"), "is in service", "ann")
+        web.follow("Overview")
+        web.look("nodes")
+        has(web.follow(f"n{node}"), "is in service", "ann")
         web.look("node")
         has(web.confirm("Drain"), f"n{node} is drained")
         until("the page shows by itself that the client has left", lambda: shows("has no client"))

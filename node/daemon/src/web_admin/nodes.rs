@@ -37,7 +37,7 @@ pub(super) fn table_of<'a>(
         row.push(button(visit, member));
         row
     };
-    let columns = ["node", "address~", "role", "state", "pool addresses#", "clients#", "version", ""];
+    let columns = ["node", "address~", "role", "state", "pool IPs#", "clients#", "version", ""];
     table(&columns, members.map(row), "The cluster has not formed yet.")
 }
 

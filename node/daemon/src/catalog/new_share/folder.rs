@@ -99,10 +99,12 @@ impl NewFolder {
     /// The error is for operators.
     pub(super) async fn make(&self) -> Result<(), String> {
         let folder = self.clone();
-        on_own_thread(move || {
-            folder.make_now().map_err(|error| format!("the node's user cannot make {}: {error}", folder.path.display()))
-        })
-        .await
+        let failed = |error: io::Error| {
+            let is_denied = error.kind() == ErrorKind::PermissionDenied;
+            let advice = if is_denied { ". Choose a folder that belongs to that user, or give it one with chown" } else { "" };
+            format!("the node's user cannot make {}: {error}{advice}", self.path.display())
+        };
+        on_own_thread(move || Ok(folder.make_now())).await?.map_err(failed)
     }
 
     fn make_now(&self) -> io::Result<()> {
