@@ -60,7 +60,7 @@ pub use repeats::{RepeatedChange, RepeatingClient};
 pub use rules::{ExportOptions, NfsSecurity, UnknownOption, UnknownSecurity};
 pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, UnixRules};
 #[doc(hidden)]
-pub use security::{Explanation, KerberosUser, Standing, gid_of_group};
+pub use security::{Explanation, KerberosUser, Standing};
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::{Connecting, NotConnected, Share};
 #[doc(hidden)]

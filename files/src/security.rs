@@ -39,7 +39,6 @@ pub use explain::Explanation;
 use file::{allowed, keeps, of_new};
 pub(crate) use file::{take_along, with_inherited_acls};
 pub(crate) use identity::Token;
-pub use ids::gid_of_group;
 pub(crate) use ids::{Ids, OfHost};
 pub use kerberos_user::KerberosUser;
 pub(crate) use mode::OwnerChange;

@@ -46,8 +46,8 @@ pub use ::files::{
 pub use ::files::{
     Busy, ClusterOpen, ClusterSession, Connecting, Console, Explanation, ExportOptions, FenceOrders, LateChange, NfsSecurity,
     Outage, Rates, Round, UnknownOption, budget::Parts, budget::budget_refusals, budget::host, budget::memory_in_use,
-    budget::memory_limit, budget::memory_waits, budget::network, budget::state_in_use, budget::table_room, gid_of_group,
-    is_at_or_below, is_wanted, may_chown, means_user, without_private_characters,
+    budget::memory_limit, budget::memory_waits, budget::network, budget::state_in_use, budget::table_room, is_at_or_below,
+    is_wanted, may_chown, means_user, without_private_characters,
 };
 pub use clients::{Clients, DIALECT_NAMES};
 pub use config::Config;

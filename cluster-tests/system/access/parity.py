@@ -123,7 +123,7 @@ def explained(cluster: Cluster, user: str, folder: str) -> dict[str, str]:
 
     def verdicts(path: str) -> dict[str, str]:
         answer = cluster.json("share", "why", f"data/{path}", "--user", user)
-        return {one["action"]: "OK" if one["verdict"] == "yes" else one["reason"] for one in answer["verdicts"]}
+        return {one["action"]: "OK" if one["verdict"] != "no" else one["reason"] for one in answer["verdicts"]}
 
     file, last, itself = verdicts(f"{folder}/file"), verdicts(f"{folder}/last"), verdicts(folder)
     return {"read": file["read"], "write": file["write"], "remove": last["delete"], "list": itself["read"], "create": itself["write"]}

@@ -258,8 +258,8 @@ def check_administrators_see_and_close_the_files_of_all_nodes() -> None:
         viewer = Forms(cluster.host(3))
         assert viewer.log_on(r"EXAMPLE\alice", PASSWORD) and not viewer.log_on(r"EXAMPLE\bob", PASSWORD)
         equal(viewer.send("/groups", {"action": "add", "kind": "group", "name": "new"}), 403)
-        has(cluster.do("share", "why", "share", "--user", r"EXAMPLE\krbtgt"), "cannot log on")
         cluster.open_share("drawings", r"allow=EXAMPLE\engineers")
+        has(cluster.do("share", "why", "drawings", "--user", r"EXAMPLE\krbtgt"), "cannot log on")
         has(cluster.do("share", "why", "drawings", "--user", r"EXAMPLE\alice"), "read    yes")
         has(cluster.do("share", "why", "drawings", "--user", r"EXAMPLE\bob"), "read    no", r"admit only EXAMPLE\engineers")
 

@@ -2,6 +2,7 @@
 
 import contextlib
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 from harness.browser import Browser, browsing
 from harness.client import CREATE, connect, logon
@@ -11,9 +12,11 @@ from harness.host import equal, has, run, start, until
 from harness.kinds import exporting
 from harness.machines import V4, holders
 from playwright.sync_api import Error
+from smbprotocol.open import SMB2LockElement
 
 # A browser shows this name as "aexe.jpg".
 DISGUISED = "a\u202egpj.exe"
+EXCLUSIVE_AND_WAITING = 0x2
 
 
 def check_a_day_at_the_help_desk() -> None:
@@ -47,7 +50,7 @@ def check_a_day_at_the_help_desk() -> None:
         equal(web.column("allowed"), ["no"] * 3)
         with cluster.connect(2, "plans", "ann").open(r"q3\Budget 2027.xlsx", CREATE, shared=1):
             has(web.submit("Check", user="ann", path=r"\\nas\plans\q3\budget 2027.xlsx"), "of ann lets no other open write")
-            equal(web.column("allowed"), ["yes", "no", "no"])
+            equal(web.column("allowed"), ["partly", "no", "no"])
             web.look("why")
             web.follow("Show its opens")
             equal(web.column("file"), ["plans/q3/Budget 2027.xlsx"])
@@ -80,6 +83,23 @@ def check_a_day_at_the_help_desk() -> None:
         has(web.follow("plans"), "Traffic of plans", "ann")
         web.visit("/traffic?share=share")
         equal(set(web.page.locator("figcaption .second").all_inner_texts()) - {"written –"}, {"written 0 B/s"})
+
+    def a_client_that_waits_now_is_shown() -> None:
+        cluster.do("group", "set", "design", "members+=bob")
+        holder = cluster.connect(1, "plans", "ann").open("ledger", CREATE)
+        holder.lock(True)
+        waiter = cluster.connect(2, "plans", "bob").open("ledger")
+        element = SMB2LockElement()
+        element["offset"], element["length"], element["flags"] = 0, 8, EXCLUSIVE_AND_WAITING
+        request, receive = waiter.open.lock([element], send=False)
+        sent = waiter.open.connection.send(request, waiter.open.tree_connect.session.session_id, waiter.open.tree_connect.tree_connect_id)
+        until("the page shows the request", lambda: "Waiting now" in web.visit("/traffic"))
+        equal([web.column(title)[0].split(" at ")[0] for title in ("client", "waits for", "file")], ["bob", "ann", "ledger"])
+        web.look("waiting")
+        holder.open.close()
+        receive(sent)
+        waiter.open.close()
+        cluster.do("group", "set", "design", "members-=bob")
 
     def a_node_is_serviced() -> None:
         def shows(words: str) -> bool:
@@ -159,9 +179,24 @@ def check_a_day_at_the_help_desk() -> None:
             a_refusal_is_explained()
             a_file_is_found_by_a_part_of_its_name()
             the_graphs_show_a_busy_share()
+            a_client_that_waits_now_is_shown()
             the_last_administrator_stays()
             a_viewer_only_reads()
             an_administrator_leaves_once_there_is_another()
+
+
+def check_drains_leave_a_node_that_serves() -> None:
+    with exporting() as cluster, ThreadPoolExecutor() as threads:
+        has(cluster.do("node", "drain", "n1"), "Stop n1 now")
+        for _ in range(3):
+            ended = list(threads.map(lambda node: cluster.tenure("node", "drain", node), ("n2", "n3")))
+            assert any("last node that serves" in one.stderr for one in ended), ended
+            for node in ("n2", "n3"):
+                cluster.do("node", "resume", node)
+            cluster.settle(2, 3)
+        cluster.kill(1)
+        until("the loss is known", lambda: cluster.status().get("survives_failures") == 0)
+        has(cluster.do("node", "drain", "n2", on=2), "Do not stop n2")
 
 
 @contextlib.contextmanager

@@ -37,6 +37,9 @@ def check_each_purpose_gives_a_working_share() -> None:
         closed = put(cluster.root / "closed", None, 0o700)
         has(cluster.do("share", "add", "closed", "--purpose", "linux", "--group", "staff"), "keeps its owner and mode")
         equal(stat.S_IMODE(closed.stat().st_mode), 0o700)
+        cluster.do("share", "add", "inner", "--mkdir", "--path", cluster.root / "first/inner")
+        for path in ("inner", "homes/own"):
+            has(cluster.do("share", "why", path, "--user", "alice"), "write   yes")
         cluster.do("share", "add", "unused", "--purpose", "homes", "homes=own")
         has(cluster.do("share", "why", "//nas/bob", "--user", "bob"), "write   yes", "at the first connect")
 
@@ -71,6 +74,9 @@ def check_a_node_without_root_makes_a_share_for_linux() -> None:
         has(added, "does not run as root", "mount -t nfs")
         Nfs(1001).make_folder("builds", "out")
         assert (cluster.root / "builds/out").is_dir()
+        put(cluster.root / "builds/copied", mode=0o644)
+        has(cluster.do("share", "why", "builds/copied", "--user", "alice"), "read    yes", "write   no", "keeps out the node, which runs as uid 990")
+        cluster.fails("cannot write to", "share", "add", "new", "--in", put(cluster.root / "closed", None, 0o755), "--dry-run")
 
 
 def check_a_former_share_warns_of_the_private_files_that_it_exposes() -> None:
@@ -91,7 +97,7 @@ def check_a_name_that_smb_forbids_is_found_as_the_host_has_it() -> None:
         for command in (["list", "--find", "0:30/AT"], ["list", "data/run 10:30"]):
             has(cluster.do("file", *command), "data/run 10:30/at 11:00.log")
         has(cluster.do("file", "who", top / "run 10:30/at 11:00.log"), "OPEN")
-        has(cluster.do("share", "why", "data/run 10:30/at 11:00.log", "--user", "bob"), "write   yes", "'run 10:30/at 11:00.log'")
+        has(cluster.do("share", "why", "data/run 10:30/at 11:00.log", "--user", "bob"), "write   partly", "The mode of 'run 10:30'")
 
 
 def check_each_cause_of_a_refusal_is_named() -> None:
@@ -133,6 +139,8 @@ def check_each_cause_of_a_refusal_is_named() -> None:
         run("smbcacls", f"//{cluster.host(1)}/acls", "team", "-s", "/dev/null", "-U", "alice%secret", "--set", entries)
         has(why("acls/team/plan", "write"), "no by acl", "inherited from 'team'", "denies it in the entry for temps")
         has(why("acls/team/plan", "read"), "no by acl", "allows it only to alice")
+        run("smbcacls", f"//{cluster.host(1)}/acls", r"team\plan", "-s", "/dev/null", "-U", "alice%secret", "--set", "REVISION:1,ACL:S-1-1-0:ALLOWED/0x0/0x1")
+        has(why("acls/team/plan", "read"), "partly by acl", "Most programs also ask for")
         for key, action, words in [("deny_write=temps", "write", "deny_write has temps"), ("read_only=true", "write", "read_only"), ("deny=temps", "read", "deny has temps")]:
             cluster.do("share", "set", "acls", key)
             has(why("acls", action), "no by key", words)

@@ -3,6 +3,7 @@
 //! Each verdict comes from the checks that a client's open passes. This module only names the key,
 //! the mode or the ACL entry behind the verdict.
 
+mod host;
 mod keys;
 mod permissions;
 
@@ -58,6 +59,15 @@ impl Action {
             Action::Delete => AccessMask::DELETE,
         }
     }
+
+    /// The rights that most programs ask for together with that one.
+    fn usual_rights(self, kind: Kind) -> AccessMask {
+        match (self, kind) {
+            (Action::Read, _) => AccessMask::FILE_GENERIC_READ,
+            (Action::Write, Kind::File) => AccessMask::FILE_GENERIC_WRITE,
+            (Action::Write, Kind::Directory) | (Action::Delete, _) => self.right(),
+        }
+    }
 }
 
 /// What decides one action.
@@ -70,11 +80,13 @@ struct Reason {
     /// The names of these accounts end the sentence. Their lookup may need a controller, so it
     /// comes after the work on the file system.
     accounts: Vec<Sid>,
+    /// The action is allowed, but programs usually ask for a further right, which this reason refuses.
+    is_partial: bool,
 }
 
 impl Reason {
     fn new(cause: &'static str, text: impl Into<String>) -> Reason {
-        Reason { cause, text: text.into(), accounts: Vec::new() }
+        Reason { cause, text: text.into(), accounts: Vec::new(), is_partial: false }
     }
 
     fn naming(self, accounts: impl IntoIterator<Item = Sid>) -> Reason {
@@ -88,10 +100,10 @@ impl Reason {
         let shown = &self.accounts[..self.accounts.len().min(NAMED_MAX)];
         let queries: Vec<Query> = shown.iter().cloned().map(Query::Sid).collect();
         let mut names = Vec::new();
-        for (sid, named) in shown.iter().zip(look_up(accounts, &queries, false).await) {
-            names.push(match named {
-                Some(named) if named.domain.is_empty() || named.domain == accounts.names.netbios() => named.name,
-                Some(named) => format!("{}\\{}", named.domain, named.name),
+        for (sid, found) in shown.iter().zip(look_up(accounts, &queries, false).await) {
+            names.push(match found {
+                Some(found) if found.domain.is_empty() || found.domain == accounts.names.netbios() => found.name,
+                Some(found) => format!("{}\\{}", found.domain, found.name),
                 None => sid.to_string(),
             });
         }
@@ -142,7 +154,12 @@ impl Share {
             let (Ok(reason) | Err(reason)) = verdict;
             verdicts.push(pb::AccessVerdict {
                 action: action.name().to_owned(),
-                verdict: if verdict.is_ok() { "yes" } else { "no" }.to_owned(),
+                verdict: match verdict {
+                    Ok(reason) if reason.is_partial => "partly",
+                    Ok(_) => "yes",
+                    Err(_) => "no",
+                }
+                .to_owned(),
                 cause: reason.cause.to_owned(),
                 reason: reason.sentence(client.accounts).await,
             });
@@ -232,14 +249,15 @@ impl Share {
         if self.is_in_others_bin(token, &handle.with_above()?)? {
             return Ok(Err(Reason::new("key", "This is in another user's recycle bin, which the key recycle keeps private")));
         }
-        let mut is_allowed = self.rights(token, Named::File(handle), handle.above())?.contains(action.right());
+        let rights = self.rights(token, Named::File(handle), handle.above())?;
+        let mut is_allowed = rights.contains(action.right());
         if is_allowed && action == Action::Delete {
             is_allowed = match self.check_unlink(token, handle) {
                 Err(Error::AccessDenied) => false,
                 checked => checked.map(|()| true)?,
             };
         }
-        let reason = self.by_permissions(token, handle, action, is_allowed)?;
+        let reason = self.by_permissions(token, handle, action.right(), is_allowed)?;
         if !is_allowed {
             return Ok(Err(reason));
         }
@@ -247,7 +265,14 @@ impl Share {
         if read_only_applies && handle.stat()?.attributes.contains(Attributes::READONLY) {
             return Ok(Err(Reason::new("attribute", "It has the attribute read-only, which attrib -r removes")));
         }
-        Ok(Ok(reason))
+        if let Some(reason) = self.host_refusal(&handle.path(), action)? {
+            return Ok(Err(reason));
+        }
+        let lacking = action.usual_rights(handle.file_kind()).difference(rights);
+        let Some((name, right)) = lacking.iter_names().next() else { return Ok(Ok(reason)) };
+        let reason = self.by_permissions(token, handle, right, false)?;
+        let text = format!("Most programs also ask for the right {name}. {}", reason.text);
+        Ok(Ok(Reason { text, is_partial: true, ..reason }))
     }
 }
 

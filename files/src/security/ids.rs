@@ -7,8 +7,10 @@ use identity::auth::{ServerNames, Users};
 use identity::domain::{Domain, Query, SidType, look_up};
 use identity::unix::{self, UnixId};
 use identity::{Accounts, Sid, Token};
+use tenure_boxed::boxed;
 
 use super::host::{self, ask_host};
+use crate::shares::Shares;
 
 /// How long a client that reads an ACL waits for the host's SIDs.
 const SIDS_WITHIN: Duration = Duration::from_secs(5);
@@ -44,13 +46,17 @@ pub(super) fn own_ids(ids: &[UnixId]) -> &[UnixId] {
     if ids.first().is_some_and(|id| id.is_user()) { &ids[..1] } else { ids }
 }
 
-/// The gid of a group of the catalog or the domain. None if it has none.
-pub async fn gid_of_group(accounts: Accounts<'_>, group: Sid) -> Result<Option<u32>, String> {
-    let ids = Ids::new(accounts);
-    let mut mapped = ids.known([group.clone()]);
-    ids.complete(&mut mapped).await?;
-    let own = mapped.get(&group).and_then(|ids| ids.first());
-    Ok(own.filter(|id| !id.is_user()).map(|id| id.number()))
+impl Shares {
+    /// The gid of a group of the catalog or the domain. None if it has none.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn gid_of_group(&self, accounts: Accounts<'_>, group: Sid) -> Result<Option<u32>, String> {
+        let ids = Ids::new(accounts);
+        let mut mapped = ids.known([group.clone()]);
+        ids.complete(&mut mapped).await?;
+        let own = mapped.get(&group).and_then(|ids| ids.first());
+        Ok(own.filter(|id| !id.is_user()).map(|id| id.number()))
+    }
 }
 
 impl Ids {

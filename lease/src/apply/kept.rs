@@ -30,6 +30,12 @@ impl State {
         self.file(&open.file).map_or(Ok(()), |file| file.check_kept(Some(client)))
     }
 
+    /// True if a disconnected persistent open keeps all other clients from a file.
+    #[doc(hidden)]
+    pub fn is_kept_from_all(&self, file: &FileKey) -> bool {
+        self.check_kept_from_all(file).is_err()
+    }
+
     /// Whether anybody may go on who is no client of SMB, or whatever client he is.
     pub(super) fn check_kept_from_all(&self, file: &FileKey) -> Result<(), Rejection> {
         self.file(file).map_or(Ok(()), |file| file.check_kept(None))

@@ -8,6 +8,7 @@ use raft::types::NodeId;
 use tenure_common::config::Id;
 use tenure_common::exit::Failure;
 use tenure_common::output::print;
+use tenure_common::status::drain::check_after_drain;
 use tenure_common::status::nodes;
 use tenure_common::status::survey::survey;
 use tenure_sdk::Admin;
@@ -59,7 +60,22 @@ pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool, force:
         leaves_one(cluster, node, &endpoint, force || node.is_none()).await?;
     }
     let done = cluster.drain(&endpoint, node, resume).await?;
-    let node = NodeId::new(done.node).to_string();
+    let is_named = node.is_some();
+    let id = NodeId::new(done.node);
+    let node = id.to_string();
+    let mut is_needed = false;
+    if is_named && !resume {
+        let quick = cluster.clone().within(ANSWER_WITHIN);
+        match check_after_drain(&node, || async { survey(&quick, ANSWER_WITHIN).await.ok() }).await {
+            Ok(report) => is_needed = report.is_some_and(|report| report.depends_on(&node)),
+            Err(refusal) => return cluster.drain(&endpoint, Some(id), true).await.map_err(Failure::from).and(Err(refusal)),
+        }
+    }
+    let advice = if is_needed {
+        format!("Do not stop {node}, because the cluster would lose its majority. To undo")
+    } else {
+        format!("Stop {node} now, or undo")
+    };
     let leads = done
         .leader
         .map_or_else(|| "there is no leader at the moment".to_owned(), |leader| format!("{} leads", NodeId::new(leader)));
@@ -69,7 +85,7 @@ pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool, force:
         (
             "drained",
             format!(
-                "{node} is drained: it still votes, but its SMB servers move to other nodes; {leads}. Stop {node} now, or undo \
+                "{node} is drained: it still votes, but its SMB servers move to other nodes; {leads}. {advice} \
                  the drain: tenure node resume {node}"
             ),
         )

@@ -4,6 +4,7 @@
 
 pub mod addresses;
 pub mod domain;
+pub mod drain;
 pub mod fences;
 pub mod file_path;
 pub mod hashes;

@@ -4,7 +4,7 @@ use identity::sid::OWNER_RIGHTS;
 use identity::{Sid, Token};
 use storage::{AclTag, Extra, Handle, Kind, Name, SmbPath, UnixRights};
 
-use super::{Action, Reason};
+use super::Reason;
 use crate::security::list::{ALLOWED, DENIED, DENIED_CALLBACK, Entry, INHERIT_ONLY, entries};
 use crate::security::unix::{Actor, stored};
 use crate::security::{Descriptor, file};
@@ -13,7 +13,7 @@ use crate::terms::AccessMask;
 
 impl Share {
     /// Names a path of the volume as its users see it.
-    fn shown(&self, names: &[Name]) -> String {
+    pub(super) fn shown(&self, names: &[Name]) -> String {
         match names.get(self.view.top.len()..) {
             None => "a folder above the share".to_owned(),
             Some([]) => "the share's top folder".to_owned(),
@@ -37,12 +37,12 @@ impl Share {
         Ok(Some(Reason { text: format!("The user may not traverse {name}. {}", reason.text), ..reason }))
     }
 
-    /// The part of the permissions that has allowed or refused an action.
+    /// The part of the permissions that has given or refused a right.
     pub(super) fn by_permissions(
         &self,
         token: &Token,
         handle: &Handle,
-        action: Action,
+        right: AccessMask,
         is_allowed: bool,
     ) -> storage::Result<Reason> {
         let own = handle.extra(Extra::SecurityDescriptor)?;
@@ -51,13 +51,13 @@ impl Share {
         let parent = &path.names()[..path.names().len().saturating_sub(1)];
         let Some(actor) = self.actor(token)? else {
             let descriptor = Descriptor::kept(&own).completed(&self.config(), above, handle.file_kind());
-            let is_by_folder = is_allowed && action == Action::Delete && !descriptor.grants(token).contains(action.right());
+            let is_by_folder = is_allowed && right == AccessMask::DELETE && !descriptor.grants(token).contains(right);
             return Ok(match above.split_last().filter(|_| is_by_folder) {
                 Some((folder, higher)) => {
                     let descriptor = Descriptor::kept(folder).completed(&self.config(), higher, Kind::Directory);
                     by_acl(&descriptor, token, AccessMask::DELETE_CHILD, &self.shown(parent))
                 }
-                None => self.by_own_or_inherited_acl(token, action, &descriptor, &path, &handle.with_above()?),
+                None => self.by_own_or_inherited_acl(token, right, &descriptor, &path, &handle.with_above()?),
             });
         };
         if actor.uid == 0 {
@@ -65,11 +65,11 @@ impl Share {
         }
         let rights = UnixRights::decode(&own);
         let name = self.shown(path.names());
-        let folder = above.last().map(|folder| UnixRights::decode(folder)).filter(|_| action == Action::Delete);
+        let folder = above.last().map(|folder| UnixRights::decode(folder)).filter(|_| right == AccessMask::DELETE);
         let is_refused_by_folder = folder.is_some() && !actor.may_unlink(above, rights.uid);
-        let acl = stored(&rights, actor.lists_only).filter(|acl| acl.grants(&actor.token).contains(action.right()) == is_allowed);
+        let acl = stored(&rights, actor.lists_only).filter(|acl| acl.grants(&actor.token).contains(right) == is_allowed);
         Ok(match (acl, folder) {
-            (Some(acl), _) if !is_refused_by_folder => by_acl(&acl, &actor.token, action.right(), &name),
+            (Some(acl), _) if !is_refused_by_folder => by_acl(&acl, &actor.token, right, &name),
             (_, Some(folder)) => {
                 let sticky = if folder.is_sticky() { ", in which only a file's owner may delete" } else { "" };
                 let reason = by_mode(&actor, &folder, &self.shown(parent));
@@ -83,7 +83,7 @@ impl Share {
     fn by_own_or_inherited_acl(
         &self,
         token: &Token,
-        action: Action,
+        right: AccessMask,
         acl: &Descriptor,
         path: &SmbPath,
         stored: &[Vec<u8>],
@@ -95,7 +95,7 @@ impl Share {
         if depth < path.names().len() {
             name = format!("{name}, inherited from {},", self.shown(&path.names()[..depth]));
         }
-        by_acl(acl, token, action.right(), &name)
+        by_acl(acl, token, right, &name)
     }
 }
 

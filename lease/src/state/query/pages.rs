@@ -24,6 +24,12 @@ impl View {
         first_of(self.files.iter().flat_map(|file| locks_of(file, first)).collect(), most, |lock| (lock.number, lock.part))
     }
 
+    /// The files for which a request waits, at most so many.
+    #[doc(hidden)]
+    pub fn files_with_parked(&self, most: usize) -> Vec<FileKey> {
+        self.files.iter().filter(|file| !file.parked().is_empty()).take(most).map(|file| file.key().clone()).collect()
+    }
+
     /// The number of byte-range locks of each open that holds any.
     #[doc(hidden)]
     pub fn lock_counts(&self) -> BTreeMap<OpenId, u32> {

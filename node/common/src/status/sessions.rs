@@ -80,6 +80,13 @@ impl SessionsReport {
         }
     }
 
+    /// The user and the address of a client's first session.
+    pub fn name_of_client(&self, client: ClientGuid) -> Option<String> {
+        let client = client.to_string();
+        let session = self.sessions.iter().find(|session| session.client == client)?;
+        Some(format!("{} at {}", session.user, session.address))
+    }
+
     /// The sessions that have waited lately, and that use this share. An empty name means any share.
     #[must_use]
     pub fn waiting_on(mut self, share: &str) -> SessionsReport {

@@ -228,7 +228,7 @@ impl CatalogNode {
             None => self.look_up_names(BTreeSet::from([group.to_owned()])).await?.remove(group),
         };
         let gid = match sid.zip(self.front()) {
-            Some((sid, front)) => smb::gid_of_group(front.accounts(), sid).await.map_err(Status::failed_precondition)?,
+            Some((sid, front)) => front.shares.gid_of_group(front.accounts(), sid).await.map_err(Status::failed_precondition)?,
             None => None,
         };
         let why = format!(

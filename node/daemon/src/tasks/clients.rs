@@ -18,6 +18,7 @@ use tenure_common::output::{count, some_of};
 use tenure_common::status::file_path;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Status};
+use unicode_normalization::UnicodeNormalization as _;
 
 use crate::catalog::CatalogNode;
 
@@ -38,27 +39,37 @@ fn is_of_nfs_client(name: &str, open: &pb::OpenFileEntry) -> bool {
 /// The conditions for one page of opens.
 pub(super) struct Search {
     wanted: pb::ListOpenFilesRequest,
-    /// A part of the path, as [`comparable`] gives it.
+    /// As the operator has typed it.
     text: String,
+    /// The path has to contain each of these. They are as [`comparable`] gives them.
+    words: Vec<String>,
 }
 
-/// A path in one case, with one kind of separator, and without the characters that Macs send for
-/// `:` and the like.
+/// A path in one case and one Unicode form, with one kind of separator, and without the characters
+/// that Macs send for `:` and the like.
 fn comparable(path: &str) -> String {
-    case::fold(&smb::without_private_characters(path)).replace('/', "\\")
+    case::fold(&smb::without_private_characters(path).nfc().collect::<String>()).replace('/', "\\")
 }
 
 impl Search {
     pub(super) fn new(wanted: pb::ListOpenFilesRequest, text: &str) -> Search {
-        // Explorer's "Copy as path" adds quotes.
-        Search { wanted, text: comparable(text.trim().trim_matches('"')) }
+        let path = file_path::parse(text).map(|parsed| format!("{}/{}", parsed.share, parsed.path));
+        let comparable = comparable(path.as_deref().unwrap_or(text));
+        let words = comparable.trim_matches('\\').split([' ', '*']).filter(|word| !word.is_empty()).map(str::to_owned).collect();
+        Search { wanted, text: text.to_owned(), words }
     }
 
     fn finds(&self, open: &pb::OpenFileEntry) -> bool {
         let user = self.wanted.user.trim();
         let is_of_user = means_user(user, &open.user) || is_of_nfs_client(user, open);
-        let has_text = || self.text.is_empty() || comparable(&open.path).contains(&self.text);
-        open.id > self.wanted.after && is_of_user && is_at_or_below(&self.wanted.below, &open.path) && has_text()
+        let has_text = || {
+            let path = comparable(&open.path);
+            self.words.iter().all(|word| path.contains(word))
+        };
+        open.id > self.wanted.after
+            && is_of_user
+            && is_at_or_below(&self.wanted.below, &open.path)
+            && (self.words.is_empty() || has_text())
     }
 
     fn page_size(&self) -> usize {
@@ -142,7 +153,7 @@ impl CatalogNode {
             return self.own_open_files(search).await;
         }
         // Older nodes know only the call without a text.
-        if search.text.is_empty() {
+        if search.words.is_empty() {
             let done = self.run_at(member, Task::ListOpens(search.wanted.clone()), PAGE_WITHIN).await?;
             return if let Some(Done::Opens(page)) = done { Ok(page) } else { Err(super::wrong_answer()) };
         }
@@ -257,7 +268,19 @@ impl CatalogNode {
 
 #[cfg(test)]
 mod tests {
-    use super::meant_user;
+    use super::{Search, meant_user, pb};
+
+    #[test]
+    fn a_search_takes_a_name_as_people_have_it() {
+        let open = pb::OpenFileEntry { id: 1, path: "plans\\Mu\u{308}ller\\Budget 2026.xlsx".to_owned(), ..Default::default() };
+        let finds = |text| Search::new(pb::ListOpenFilesRequest::default(), text).finds(&open);
+        for text in
+            ["", "MÜLLER/bud", "*.xlsx", "2026 budget", r#""\\nas\plans\Müller\Budget 2026.xlsx""#, "smb://nas/plans/M%C3%BCller"]
+        {
+            assert!(finds(text), "{text}");
+        }
+        assert!(!finds("budget 2027"));
+    }
 
     #[test]
     fn a_name_without_its_domain_has_to_mean_one_user() {

@@ -35,7 +35,12 @@ struct User {
 /// Finds a user of the catalog, of the node's file or of the domain.
 async fn find_user(accounts: Accounts<'_>, written: &str) -> Result<User, Status> {
     let unknown = || Status::not_found(format!(r"there is no user {}. Write a user of the domain as EXAMPLE\ann", quoted(written)));
-    let named = look_up(accounts, &[Query::of_name(written)], false).await.pop().flatten().ok_or_else(unknown)?;
+    let query = Query::of_name(written);
+    let Some(named) = look_up(accounts, std::slice::from_ref(&query), false).await.pop().flatten() else {
+        let problem = accounts.domain().and_then(|domain| domain.lookup_problem(&query));
+        let unanswered = |why| Status::failed_precondition(format!("cannot look up {} in the domain: {why}", quoted(written)));
+        return Err(problem.map_or_else(unknown, unanswered));
+    };
     if named.kind != SidType::User {
         return Err(Status::invalid_argument(format!("{} is a group: name one of its users", quoted(written))));
     }

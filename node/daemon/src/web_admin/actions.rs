@@ -12,14 +12,16 @@ use rpc::proto::v1::file_server_service_server::FileServerService as _;
 use rpc::proto::v1::management_service_server::ManagementService as _;
 use tenure_catalog::{Kind, Record, Type, key, quoted};
 use tenure_common::output::Report as _;
+use tenure_common::status::drain::{check_after_drain, survey_until};
 use tenure_common::status::tasks::EndedSessions;
-use tenure_common::status::unfenced;
+use tenure_common::status::{ClusterReport, MemberReport, unfenced};
 use tonic::{Request, Status};
 
 use super::form::{Fields, url};
 use super::frame::{Visit, link, success};
 use super::record_form::{field_names, shown_value};
 use super::{changes, new_share, records};
+use crate::own_survey::Surveyor;
 
 /// The time for a page and its style sheet to reach the browser, before the node's addresses move.
 const PAGE_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
@@ -95,10 +97,24 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
         "resume" => {
             let node: NodeId = form.get("node").parse().map_err(|_| malformed("node"))?;
             visit.site.node().drain_member(node, true).await?;
+            // The page below the message is to show the new state.
+            let serves = |report: &ClusterReport| report.member(&node.to_string()).is_none_or(MemberReport::is_in_service);
+            Box::pin(survey_until(|| async { visit.site.surveyor.survey().await.ok() }, serves)).await;
             success(&format!("{node} serves again."), &[])
         }
         _ => return Err(malformed("action")),
     }))
+}
+
+/// Drains a node, and resumes it if another drain has meanwhile taken the last other node.
+async fn drain_unless_last(surveyor: &Surveyor, node: NodeId) -> Result<(), Status> {
+    let own = &surveyor.0.catalog;
+    own.drain_member(node, false).await?;
+    if let Err(refusal) = check_after_drain(&node.to_string(), || async { surveyor.survey().await.ok() }).await {
+        own.drain_member(node, true).await?;
+        return Err(Status::failed_precondition(refusal.to_string()));
+    }
+    Ok(())
 }
 
 async fn drain(visit: &Visit<'_>, node: NodeId) -> Result<Outcome, Status> {
@@ -106,14 +122,15 @@ async fn drain(visit: &Visit<'_>, node: NodeId) -> Result<Outcome, Status> {
     report.check_drain(&node.to_string(), false).map_err(|failure| Status::failed_precondition(failure.to_string()))?;
     let has_address = own.options.pool.iter().flat_map(|pool| pool.statuses()).any(|address| address.held);
     let Some(peer) = rpc::caller().address.filter(|_| node == own.config.node && has_address && report.members.len() > 1) else {
-        own.drain_member(node, false).await?;
+        drain_unless_last(&visit.site.surveyor, node).await?;
         return Ok(Outcome::Done(success(&format!("{node} is drained, and its pool addresses move to other nodes."), &[])));
     };
     // The browser may use an address that the drain takes away, so the answer has to leave first.
     // The audit log gets a failure, and the overview then shows that the node still serves.
+    let surveyor = visit.site.surveyor.clone();
     tokio::spawn(rpc::as_administrator(&visit.logon.name, peer, async move {
         tokio::time::sleep(PAGE_ARRIVES_WITHIN).await;
-        own.drain_member(node, false).await
+        Box::pin(drain_unless_last(&surveyor, node)).await
     }));
     Ok(Outcome::Leaving(success(&format!("{node} begins to drain. This page shows the result in a moment."), &[])))
 }

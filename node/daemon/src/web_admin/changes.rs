@@ -5,7 +5,7 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::plan_service_server::PlanService as _;
 use tenure_catalog::plan::is_warning;
 use tenure_catalog::quoted;
-use tenure_common::output::clock;
+use tenure_common::output::{clock, count};
 use tonic::{Request, Status};
 
 use super::form::Fields;
@@ -88,7 +88,10 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Markup, Status> {
     let changes =
         visit.site.service.list_catalog_changes(Request::new(pb::ListCatalogChangesRequest {})).await?.into_inner().changes;
     let row = |change: pb::PastChange| {
-        let what = if change.differences.is_empty() { change.what.clone() } else { change.differences.join(". ") };
+        let unshown = change.records.saturating_sub(change.differences.len() as u64);
+        let rest =
+            (unshown > 0).then(|| format!("And {} more, which the search misses and the audit log has", count(unshown, "record")));
+        let what = change.differences.iter().cloned().chain(rest).collect::<Vec<_>>().join(". ");
         Row {
             texts: vec![change.number.to_string(), clock(change.unix_seconds * 1000), change.who.clone(), what],
             url: None,

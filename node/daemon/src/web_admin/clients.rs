@@ -1,8 +1,10 @@
 //! The pages of sessions and of open files.
 
+use lease::Catalog;
 use maud::{Markup, html};
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
+use tenure_catalog::{Kind, Record, key};
 use tenure_common::status::sessions::{self, SessionsReport};
 use tenure_common::status::tasks::OpenFile;
 use tonic::Status;
@@ -54,19 +56,30 @@ pub(super) async fn sessions(visit: &Visit<'_>) -> Result<Markup, Status> {
     Ok(html! { h1 { "Sessions" } (session_list(visit, None).await?) })
 }
 
+/// The list names a home's folder after its share, and a client sees that folder as the share's top.
+fn path_for_clients(catalog: &Catalog, listed: &str) -> String {
+    let mut names = listed.split('/');
+    let share = names.next().unwrap_or_default();
+    let path = Record::find(catalog, Kind::Share, share).and_then(|share| share.parsed::<String>(key::PATH)).unwrap_or_default();
+    let home_depth = path.split('/').skip_while(|name| !name.contains("%U") && !name.contains("%D")).count();
+    [share].into_iter().chain(names.skip(home_depth)).collect::<Vec<_>>().join("/")
+}
+
 pub(super) async fn open_files(visit: &Visit<'_>) -> Markup {
     let [user, below] = ["user", "below"].map(|name| visit.query.get(name).trim().to_owned());
     let request = pb::ListOpenFilesRequest { after: 0, page_size: 0, user, below };
+    let catalog = visit.site.node().applied();
     let row = |open: pb::OpenFileEntry| {
         let item = open.id;
-        // The file takes the place of the id, which only commands need.
         let mut texts = OpenFile::of(open).row();
-        texts.swap_remove(0);
-        Row { url: Some(url("/why", &[("path", &texts[0])])), texts, item }
+        // The file comes first, and the open's id last.
+        let last = texts.len() - 1;
+        texts.swap(0, last);
+        Row { url: Some(url("/why", &[("path", &path_for_clients(&catalog, &texts[0]))])), texts, item }
     };
     let close_button = |open: &u64| visit.guarded_button("Close", LOSES_CACHE, "close", &[("open", &open.to_string())]);
     let listing = Listing {
-        columns: &["file~", "user~", "address", "node", "protocol", "access", ""],
+        columns: &["file~", "user~", "address", "node", "protocol", "access", "open", ""],
         noun: "open file",
         search: &[("file", "Part of the file's name"), ("user", "User"), ("below", "Share or share/folder")],
     };

@@ -55,14 +55,17 @@ fn button(visit: &Visit<'_>, member: &MemberReport) -> Markup {
 pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
     let name = visit.query.get("name");
     let (report, clients) = visit.site.surveyor.survey_with_clients().await?;
-    let member = report.members.iter().find(|member| member.node == name);
+    let member = report.member(name);
     let member = member.ok_or_else(|| Status::not_found(format!("There is no node {}.", quoted(name))))?;
-    let is_in_service = member.up && member.serving == Some(rpc::Ready::Yes.to_string());
+    let is_in_service = member.is_in_service();
     let (class, state) = match clients.get(name) {
         _ if !member.up => ("bad", format!("{name} does not answer.")),
         _ if is_in_service => ("", format!("{name} is in service. Drain it before you work on its machine.")),
         // A drained leader passes through this state while it hands its leadership over.
         _ if !member.is_drained() => ("warning", format!("{name} is not ready at this moment.")),
+        _ if report.depends_on(name) => {
+            ("bad", format!("{name} is drained. Do not stop it, because the cluster would lose its majority."))
+        }
         Some(0) => ("good", format!("{name} is drained, and has no client. You can stop it now.")),
         Some(left) => {
             let left = count(*left, "client");

@@ -1,13 +1,16 @@
 //! The page for "is it slow?": graphs of the last hour, the shares' traffic, and the clients that wait.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
+use lease::{ClientGuid, FileInfo, ParkedInfo};
 use maud::{Markup, html};
+use raft::Consistency;
 use rpc::proto::v1 as pb;
 use tenure_catalog::Kind;
-use tenure_common::output::{bytes, size};
+use tenure_common::output::{bytes, size, some_of};
+use tenure_common::status::sessions::SessionsReport;
 use tonic::Status;
 
 use super::form::url;
@@ -18,6 +21,7 @@ use crate::catalog::traffic_history::{HISTORY_SECONDS, PERIOD_SECONDS, add};
 use crate::web::chart::{Chart, Line};
 
 const CLIENTS_SHOWN: usize = 10;
+const BLOCKED_SHOWN: usize = 20;
 const REFRESH_SECONDS: u32 = 10;
 
 /// The rates of one period. Those of several nodes add up.
@@ -77,7 +81,7 @@ impl Series {
         let waiting = Chart {
             title: "Waiting time of a request",
             lines: &[line("now", |rates| mean_wait(&rates.sums))],
-            label: |millis| format!("{millis:.1} ms"),
+            label: |millis| if millis < 1000.0 { format!("{millis:.1} ms") } else { format!("{:.1} s", millis / 1000.0) },
             ..requests
         };
         html! { div.charts { (requests.figure()) (data.figure()) (waiting.figure()) } }
@@ -105,7 +109,7 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
                 own.add_node(&history.periods);
                 of_nodes.push((member.node, own));
                 of_cluster.add_node(&history.periods);
-                for (name, sums) in history.shares {
+                for (name, sums) in BTreeMap::from_iter(history.shares) {
                     add(of_shares.entry(name).or_default(), &sums);
                 }
             }
@@ -126,7 +130,6 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
         }
         (warnings(&problems))
         (of_cluster.charts(last))
-        h2 { "The clients that wait longest" }
         (waiting?)
         @for (node, series) in &of_nodes {
             h2 id=(node) { "Through " (node) }
@@ -144,14 +147,43 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
 async fn waiting_clients(visit: &Visit<'_>, share: &str) -> Result<Markup, Status> {
     let report = clients::sessions_at(visit, None).await?;
     let missing = clients::missing_sessions(&report);
+    let blocked = blocked_requests(visit, &report).await?;
     let report = report.waiting_on(share).busiest(CLIENTS_SHOWN);
     let columns = ["user~", "address", "node", "shares~", "opens#", "requests#", "read#", "written#", "latency#", "waits for"];
     Ok(html! {
         (missing)
+        (blocked)
+        h2 { "The clients that have waited longest" }
         (table(&columns, report.traffic_rows().map(|row| cells(&row)), "No client has waited in the last minute."))
         p.small {
             "These are means of the last minute. A request waits for the storage, for the log that the nodes share, "
             "or for a lease, which another client has to give up."
+        }
+    })
+}
+
+/// The requests of all shares that wait for another client now. The means count a request only once
+/// it is answered.
+async fn blocked_requests(visit: &Visit<'_>, sessions: &SessionsReport) -> Result<Markup, Status> {
+    let coordinator = &visit.site.node().coordinator;
+    let unavailable = |why| rpc::status::unavailable(&why);
+    let keys = coordinator.look(Consistency::Stale, |view| view.files_with_parked(BLOCKED_SHOWN)).await.map_err(unavailable)?;
+    let infos = move |state: &lease::State| keys.iter().filter_map(|key| state.file_info(key)).collect::<Vec<_>>();
+    let files = coordinator.read(Consistency::Stale, infos).await.map_err(unavailable)?;
+    let named = |client: &ClientGuid| sessions.name_of_client(*client).unwrap_or_else(|| client.to_string());
+    let row = |(file, parked): (&FileInfo, &ParkedInfo)| {
+        let others: BTreeSet<ClientGuid> =
+            file.opens.iter().map(|open| open.client).filter(|client| Some(*client) != parked.client).collect();
+        let waiter = parked.client.as_ref().map_or_else(|| "a node or an NFS client".to_owned(), named);
+        let mut row = cells(&[waiter, parked.what.clone(), some_of(others.iter().map(named))]);
+        row.push(link(&url("/files", &[("file", &file.name)]), &file.name));
+        row
+    };
+    let requests = files.iter().flat_map(|file| file.parked.iter().map(move |parked| (file, parked)));
+    Ok(html! {
+        @if !files.is_empty() {
+            h2 { "Waiting now, in any share" }
+            (table(&["client~", "request", "waits for~", "file~"], requests.take(BLOCKED_SHOWN).map(row), ""))
         }
     })
 }

@@ -32,6 +32,8 @@ pub(super) async fn page(visit: &Visit<'_>) -> Markup {
 }
 
 fn verdicts(explained: &pb::ExplainAccessResponse, path: &str) -> Markup {
+    // The open may have come through a share inside this one, under another path.
+    let file_name = path.rsplit(['/', '\\']).find(|name| !name.is_empty()).unwrap_or(path).trim_matches('"');
     let row = |verdict: &pb::AccessVerdict| {
         let class = match verdict.verdict.as_str() {
             "yes" => "good",
@@ -40,7 +42,7 @@ fn verdicts(explained: &pb::ExplainAccessResponse, path: &str) -> Markup {
         };
         let reason = html! {
             (text(&verdict.reason))
-            @if ["open", "lock"].contains(&verdict.cause.as_str()) { " " (link(&url("/files", &[("below", path)]), "Show its opens")) }
+            @if ["open", "lock"].contains(&verdict.cause.as_str()) { " " (link(&url("/files", &[("file", file_name)]), "Show its opens")) }
         };
         vec![text(&verdict.action), html! { strong class=(class) { (verdict.verdict) } }, reason]
     };

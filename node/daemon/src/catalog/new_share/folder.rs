@@ -8,7 +8,7 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::{Access, Mode, OFlags};
 use smb::files::MountTable;
 use tenure_catalog::{Kind, Record, folder_of};
 
@@ -80,7 +80,14 @@ impl CatalogNode {
                 let real_parent = parent.canonicalize().map_err(|error| {
                     format!("the node makes only the last folder of a path, and cannot use {}: {error}", parent.display())
                 })?;
-                node.allowed_place(&path, real_parent.join(name)).map(|_| Found::Nothing)
+                node.allowed_place(&path, real_parent.join(name))?;
+                match rustix::fs::access(&real_parent, Access::WRITE_OK | Access::EXEC_OK) {
+                    Ok(()) => Ok(Found::Nothing),
+                    Err(error) => Err(format!(
+                        "the node's user cannot write to {}: {error}. Choose a folder that belongs to that user, or give it one with chown",
+                        parent.display()
+                    )),
+                }
             }
             Err(error) => Err(format!("its folder {} cannot be used: {error}", path.display())),
         })
@@ -99,11 +106,7 @@ impl NewFolder {
     /// The error is for operators.
     pub(super) async fn make(&self) -> Result<(), String> {
         let folder = self.clone();
-        let failed = |error: io::Error| {
-            let is_denied = error.kind() == ErrorKind::PermissionDenied;
-            let advice = if is_denied { ". Choose a folder that belongs to that user, or give it one with chown" } else { "" };
-            format!("the node's user cannot make {}: {error}{advice}", self.path.display())
-        };
+        let failed = |error| format!("the node cannot make {}: {error}", self.path.display());
         on_own_thread(move || Ok(folder.make_now())).await?.map_err(failed)
     }
 

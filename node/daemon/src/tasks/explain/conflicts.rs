@@ -25,6 +25,14 @@ fn conflicting_open<'a>(file: &'a FileInfo, action: &str) -> Option<&'a OpenInfo
     conflicting.min_by_key(|open| may_be_cached(file, open))
 }
 
+/// An open that conflicts with the share mode of a program like Office, which lets others only read.
+fn other_writer<'a>(file: &'a FileInfo, action: &str) -> Option<&'a OpenInfo> {
+    if file.directory || action == "delete" {
+        return None;
+    }
+    file.opens.iter().find(|open| open.access.0 & (Access::WRITE_DATA | Access::APPEND_DATA | Access::DELETE) != 0)
+}
+
 /// True if the client may keep this open after its program has closed the file. A break ends such
 /// an open, and only the client knows whether it is one.
 fn may_be_cached(file: &FileInfo, open: &OpenInfo) -> bool {
@@ -50,20 +58,23 @@ async fn described(accounts: Accounts<'_>, open: &OpenInfo) -> String {
 }
 
 impl CatalogNode {
-    /// Changes each `yes` that an open or a lock overrides.
+    /// Changes each verdict that an open or a lock restricts further.
     pub(super) async fn apply_conflicts(
         &self,
         accounts: Accounts<'_>,
         file: FileKey,
         verdicts: &mut [pb::AccessVerdict],
     ) -> Result<(), Status> {
-        let read = move |state: &lease::State| Some((state.file_info(&file)?, state.locks_on(&file)));
+        let read =
+            move |state: &lease::State| Some((state.file_info(&file)?, state.locks_on(&file), state.is_kept_from_all(&file)));
         let found = self.coordinator.read(Consistency::Stale, read).await.map_err(|why| rpc::status::unavailable(&why))?;
-        let Some((file, locks)) = found else { return Ok(()) };
-        for verdict in verdicts.iter_mut().filter(|verdict| verdict.verdict == "yes") {
+        let Some((file, locks, is_kept)) = found else { return Ok(()) };
+        for verdict in verdicts.iter_mut().filter(|verdict| verdict.verdict != "no") {
             let action = verdict.action.as_str();
             let (word, cause, reason) = if file.delete_pending {
                 ("no", "open", "The file is deleted, and goes when its last open is closed.".to_owned())
+            } else if let Some(open) = file.opens.iter().find(|open| is_kept && open.session.is_none()) {
+                ("no", "open", format!("The {} is persistent, and keeps every other open out.", described(accounts, open).await))
             } else if let Some(open) = conflicting_open(&file, action) {
                 let unless = if may_be_cached(&file, open) { ", unless its program has closed the file by now" } else { "" };
                 ("no", "open", format!("The {} lets no other open {action}{unless}.", described(accounts, open).await))
@@ -76,6 +87,9 @@ impl CatalogNode {
                 let reaches_end = range.offset.saturating_add(range.length) >= i64::MAX.unsigned_abs();
                 let bytes = if reaches_end { "all bytes".to_owned() } else { format!("{} bytes", range.length) };
                 ("partly", "lock", format!("{owner} has locked {bytes} from offset {}.", range.offset))
+            } else if let Some(open) = other_writer(&file, action) {
+                let open = described(accounts, open).await;
+                ("partly", "open", format!("The {open} may write or delete. That keeps out a program which shares only reading."))
             } else {
                 continue;
             };

@@ -1,0 +1,69 @@
+//! What follows the drain of a node: the check that another node still serves, and the advice on
+//! stopping it.
+
+use std::time::Duration;
+
+use rpc::Ready;
+use tokio::time::{Instant, sleep};
+
+use super::{ClusterReport, MemberReport};
+use crate::exit::Failure;
+
+/// How long the nodes may take to show a drain or its end. A drained leader first hands over.
+const SHOWN_WITHIN: Duration = Duration::from_secs(4);
+const SURVEY_PAUSE: Duration = Duration::from_millis(100);
+
+impl MemberReport {
+    pub fn is_in_service(&self) -> bool {
+        self.up && self.serving == Some(Ready::Yes.to_string())
+    }
+}
+
+impl ClusterReport {
+    pub fn member(&self, node: &str) -> Option<&MemberReport> {
+        self.members.iter().find(|member| member.node == node)
+    }
+
+    /// True if the cluster would lose its majority with this node.
+    pub fn depends_on(&self, node: &str) -> bool {
+        let is_voter = self.member(node).is_some_and(|member| member.role != "learner");
+        is_voter && self.members.len() > 1 && self.survives_failures == Some(0)
+    }
+}
+
+/// Surveys the cluster until a condition holds, or the time is over. None if a survey fails.
+pub async fn survey_until<F: Future<Output = Option<ClusterReport>>>(
+    survey: impl Fn() -> F,
+    holds: impl Fn(&ClusterReport) -> bool,
+) -> Option<ClusterReport> {
+    let deadline = Instant::now() + SHOWN_WITHIN;
+    loop {
+        let report = survey().await?;
+        if holds(&report) || Instant::now() > deadline {
+            return Some(report);
+        }
+        sleep(SURVEY_PAUSE).await;
+    }
+}
+
+/// Fails if no other node serves after this one's drain. The caller then resumes the node.
+///
+/// Two drains at once both pass the check before them. Here each waits until its own drain shows,
+/// and only then looks at the others, so at least one of the two sees both.
+pub async fn check_after_drain<F: Future<Output = Option<ClusterReport>>>(
+    node: &str,
+    survey: impl Fn() -> F,
+) -> Result<Option<ClusterReport>, Failure> {
+    let shows_drain = |report: &ClusterReport| report.member(node).is_none_or(|member| member.is_drained() || !member.up);
+    if survey_until(&survey, shows_drain).await.is_none() {
+        return Ok(None);
+    }
+    let is_decided = |report: &ClusterReport| {
+        report.members.len() == 1
+            || report.members.iter().any(MemberReport::is_in_service)
+            || report.check_drain(node, true).is_err()
+    };
+    let report = survey_until(&survey, is_decided).await;
+    report.as_ref().map_or(Ok(()), |report| report.check_drain(node, true))?;
+    Ok(report)
+}
