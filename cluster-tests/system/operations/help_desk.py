@@ -94,7 +94,7 @@ def check_a_day_at_the_help_desk() -> None:
         request, receive = waiter.open.lock([element], send=False)
         sent = waiter.open.connection.send(request, waiter.open.tree_connect.session.session_id, waiter.open.tree_connect.tree_connect_id)
         until("the page shows the request", lambda: "Waiting now" in web.visit("/traffic"))
-        equal([web.column(title)[0].split(" at ")[0] for title in ("client", "waits for", "file")], ["bob", "ann", "ledger"])
+        equal([web.column(title)[0].split(" at ")[0] for title in ("client", "also open by", "file")], ["bob", "ann", "ledger"])
         web.look("waiting")
         holder.open.close()
         receive(sent)
@@ -197,6 +197,8 @@ def check_drains_leave_a_node_that_serves() -> None:
         cluster.kill(1)
         until("the loss is known", lambda: cluster.status().get("survives_failures") == 0)
         has(cluster.do("node", "drain", "n2", on=2), "Do not stop n2")
+        cluster.do("node", "resume", "n2", on=2)
+        has(cluster.do("node", "drain", on=2), "Do not stop n2")
 
 
 @contextlib.contextmanager

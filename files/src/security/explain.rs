@@ -22,7 +22,7 @@ use crate::terms::AccessMask;
 
 /// The accounts that one reason names.
 const NAMED_MAX: usize = 12;
-const TOP_STAYS: &str = "Nobody can delete the top folder of a share";
+const TOP_CANNOT_BE_DELETED: &str = "Nobody can delete the top folder of a share";
 
 /// What a user can do with a file, as far as the share and the file's permissions decide.
 #[derive(Debug)]
@@ -60,7 +60,7 @@ impl Action {
         }
     }
 
-    /// The rights that most programs ask for together with that one.
+    /// The rights that most programs request for this action.
     fn usual_rights(self, kind: Kind) -> AccessMask {
         match (self, kind) {
             (Action::Read, _) => AccessMask::FILE_GENERIC_READ,
@@ -80,7 +80,7 @@ struct Reason {
     /// The names of these accounts end the sentence. Their lookup may need a controller, so it
     /// comes after the work on the file system.
     accounts: Vec<Sid>,
-    /// The action is allowed, but programs usually ask for a further right, which this reason refuses.
+    /// The action is allowed, but a right that programs usually add is refused. `text` says why.
     is_partial: bool,
 }
 
@@ -132,8 +132,8 @@ impl Judged {
         if !path.is_empty() {
             return Judged::refusing_all(Reason::new("path", "The user has never connected, and so has no folder yet"));
         }
-        let made = Reason::new("key", "The share has make_folders=true, so the user gets a folder at the first connect");
-        Judged { verdicts: vec![Ok(made.clone()), Ok(made), Err(Reason::new("path", TOP_STAYS))], file: None }
+        let made = Reason::new("key", "The user gets a folder at the first connect, by the key make_folders or size");
+        Judged { verdicts: vec![Ok(made.clone()), Ok(made), Err(Reason::new("path", TOP_CANNOT_BE_DELETED))], file: None }
     }
 }
 
@@ -199,7 +199,8 @@ impl Share {
     async fn would_make_home(&self, client: Connecting<'_>) -> bool {
         let config = self.config();
         let Some(home) = top(&config.top, Some(client.user)) else { return false };
-        if !config.make_folders || self.is_read_only_for(client.token) {
+        let makes_folders = config.make_folders || config.size.is_some();
+        if !makes_folders || self.is_read_only_for(client.token) {
             return false;
         }
         let volume = self.volume.clone();
@@ -241,7 +242,7 @@ impl Share {
             }
         }
         if action == Action::Delete && self.is_top(&handle.path()) {
-            return Ok(Err(Reason::new("path", TOP_STAYS)));
+            return Ok(Err(Reason::new("path", TOP_CANNOT_BE_DELETED)));
         }
         if action == Action::Delete && handle.is_through_symlink() {
             return Ok(Err(Reason::new("key", "This is a symbolic link, which no client can delete with follow_symlinks=true")));

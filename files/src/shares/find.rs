@@ -32,8 +32,8 @@ pub(super) async fn find(shares: &Shares, request: pb::FindFileRequest) -> pb::F
 }
 
 impl Shares {
-    /// A path of the lease table with the host's names. The table has short names for those that SMB
-    /// forbids. They stay if the file is gone, or if its storage does not answer in time.
+    /// Replaces the short names in a path of the lease table with the host's names. Returns the path
+    /// unchanged if the file is gone, or if its storage does not answer in time.
     #[doc(hidden)]
     #[boxed]
     pub async fn path_for_operators(&self, file: FileKey, in_table: &str) -> String {
@@ -103,7 +103,7 @@ async fn look_up(slot: &Slot, path: String) -> Result<Option<FileKey>, String> {
     let volume = share.volume.clone();
     in_time(share.run(Cost::Long, move || match volume.typed_path(&path).and_then(|path| volume.lookup(&path)) {
         Ok(lookup) => Ok(lookup.found.map(|found| found.key(volume.id()))),
-        Err(Error::NotFound | Error::PathNotFound | Error::InvalidName) => Ok(None),
+        Err(Error::NotFound | Error::PathNotFound | Error::InvalidName | Error::TooLong) => Ok(None),
         Err(error) => Err(error),
     }))
     .await

@@ -33,7 +33,7 @@ pub(super) fn check(share: &ShareSpec, established: bool) -> storage::Result<Res
 }
 
 impl Slot {
-    /// The warning for a served share that ignores its folder's permissions without saying so.
+    /// The warning that the folder has private files. None once the key `permissions` is set.
     pub(super) fn ignored_permissions(&self) -> Option<String> {
         if self.config().permissions.is_some() {
             return None;

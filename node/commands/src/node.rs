@@ -8,9 +8,9 @@ use raft::types::NodeId;
 use tenure_common::config::Id;
 use tenure_common::exit::Failure;
 use tenure_common::output::print;
-use tenure_common::status::drain::check_after_drain;
-use tenure_common::status::nodes;
+use tenure_common::status::drain::{check_after_drain, stays_drained};
 use tenure_common::status::survey::survey;
+use tenure_common::status::{ClusterReport, nodes};
 use tenure_sdk::Admin;
 
 use super::member::{Done, list_members};
@@ -54,27 +54,19 @@ pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool, force:
         None => cluster.endpoints().first().cloned().unwrap_or_default(),
         Some(node) => endpoint_of(cluster, node).await?,
     };
-    if !resume {
-        // A node drains itself without an id before it stops, and a refusal would not keep it
-        // running.
-        leaves_one(cluster, node, &endpoint, force || node.is_none()).await?;
-    }
-    let done = cluster.drain(&endpoint, node, resume).await?;
+    // A node drains itself without an id before it stops, and a refusal would not keep it running.
     let is_named = node.is_some();
+    let mut report = if resume { None } else { leaves_one(cluster, node, &endpoint, force || !is_named).await? };
+    let done = cluster.drain(&endpoint, node, resume).await?;
     let id = NodeId::new(done.node);
     let node = id.to_string();
-    let mut is_needed = false;
     if is_named && !resume {
-        let quick = cluster.clone().within(ANSWER_WITHIN);
-        match check_after_drain(&node, || async { survey(&quick, ANSWER_WITHIN).await.ok() }).await {
-            Ok(report) => is_needed = report.is_some_and(|report| report.depends_on(&node)),
-            Err(refusal) => return cluster.drain(&endpoint, Some(id), true).await.map_err(Failure::from).and(Err(refusal)),
-        }
+        report = undo_if_last(cluster, &endpoint, id).await?;
     }
-    let advice = if is_needed {
-        format!("Do not stop {node}, because the cluster would lose its majority. To undo")
-    } else {
-        format!("Stop {node} now, or undo")
+    let advice = match report.and_then(|report| report.needs_for_majority(&node)) {
+        Some(false) => format!("Stop {node} now, or undo"),
+        Some(true) => format!("Do not stop {node}, because the cluster would lose its majority. To undo"),
+        None => format!("Stop {node} only if tenure status says that the cluster survives a failure. To undo"),
     };
     let leads = done
         .leader
@@ -93,15 +85,28 @@ pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool, force:
     Ok(Done { change, node, message })
 }
 
-/// Refuses if no other node could take the node's clients.
-async fn leaves_one(cluster: &Admin, node: Option<NodeId>, endpoint: &str, force: bool) -> Result<(), Failure> {
+/// Refuses if no other node could take the node's clients. Returns the report that it has judged.
+async fn leaves_one(cluster: &Admin, node: Option<NodeId>, endpoint: &str, force: bool) -> Result<Option<ClusterReport>, Failure> {
     let node = match node {
         Some(node) => node,
         None => NodeId::new(cluster.status_of(endpoint).await.map_err(Failure::unanswered)?.node),
     };
     // Who may only drain his own node can not ask the others.
-    let Ok(report) = survey(&cluster.clone().within(ANSWER_WITHIN), ANSWER_WITHIN).await else { return Ok(()) };
-    report.check_drain(&node.to_string(), force)
+    let Ok(report) = survey(&cluster.clone().within(ANSWER_WITHIN), ANSWER_WITHIN).await else { return Ok(None) };
+    report.check_drain(&node.to_string(), force)?;
+    Ok(Some(report))
+}
+
+/// Resumes a drained node, and fails, if another drain has meanwhile taken the last other node.
+async fn undo_if_last(cluster: &Admin, endpoint: &str, node: NodeId) -> Result<Option<ClusterReport>, Failure> {
+    let name = node.to_string();
+    let quick = cluster.clone().within(ANSWER_WITHIN);
+    let checked = check_after_drain(&name, || async { survey(&quick, ANSWER_WITHIN).await.ok() }).await;
+    if checked.is_err() {
+        let resumed = cluster.drain(endpoint, Some(node), true).await;
+        resumed.map_err(|error| Failure::Unavailable(stays_drained(&name, &error.to_string())))?;
+    }
+    checked
 }
 
 /// Where a node is reached: at one of the endpoints if it is there, since operators may not be served where other nodes are.

@@ -162,7 +162,7 @@ pub async fn submit(cluster: &Admin, edit: Edit, manner: Manner) -> Result<Chang
             }
             response => response?,
         };
-        if let Some(changed) = result_or_consent(response, &mut request, manner)? {
+        if let Some(changed) = result_unless_resend(response, &mut request, manner)? {
             return Ok(changed);
         }
     }
@@ -181,7 +181,7 @@ pub async fn create_share(
     loop {
         request.change = Some(change.clone());
         let created = cluster.repeating(|endpoint| patient.create_share(endpoint, request.clone())).await?;
-        if let Some(changed) = result_or_consent(created.change.unwrap_or_default(), &mut change, manner)? {
+        if let Some(changed) = result_unless_resend(created.change.unwrap_or_default(), &mut change, manner)? {
             return Ok((changed, created.connect));
         }
     }
@@ -199,7 +199,7 @@ fn request_for(edit: Edit, manner: Manner) -> pb::ChangeWithPlanRequest {
 
 /// The result of a change. None if the person has just agreed to its risks, so that `request` has
 /// to be sent again. The node asks once more if another change has altered the risks meanwhile.
-fn result_or_consent(
+fn result_unless_resend(
     response: pb::ChangeWithPlanResponse,
     request: &mut pb::ChangeWithPlanRequest,
     manner: Manner,

@@ -144,15 +144,11 @@ impl CatalogNode {
         Err(Status::failed_precondition(format!("{} cannot measure {record}: {why}", self.config.node)))
     }
 
-    /// Drains or resumes any member, for an administrator in a browser.
+    /// Drains or resumes any member, for an administrator in a browser. The caller audits it.
     pub(super) async fn drain_member(self: &Arc<Self>, node: NodeId, resume: bool) -> Result<(), Status> {
-        let drain = move |own: Arc<CatalogNode>| async move {
-            let member = own.members().await?.into_iter().find(|member| member.node == node);
-            let member = member.ok_or_else(|| Status::not_found(format!("{node} is not a member")))?;
-            own.run_at(&member, Task::Drain(pb::DrainNodeRequest { node: node.get(), resume }), TASK_WITHIN).await
-        };
-        let what = format!("ask {node} to {}", if resume { "resume" } else { "drain" });
-        self.audited((what, String::new()), drain).await.map(drop)
+        let member = self.members().await?.into_iter().find(|member| member.node == node);
+        let member = member.ok_or_else(|| Status::not_found(format!("{node} is not a member")))?;
+        self.run_at(&member, Task::Drain(pb::DrainNodeRequest { node: node.get(), resume }), TASK_WITHIN).await.map(drop)
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use rustix::fs::{Access, AtFlags, CWD, accessat, stat};
 use rustix::io::Errno;
-use storage::SmbPath;
+use storage::{Name, SmbPath};
 
 use super::{Action, Reason};
 use crate::share::Share;
@@ -16,11 +16,18 @@ impl Share {
     /// for writing would show as a write on the host. This function blocks.
     pub(super) fn host_refusal(&self, path: &SmbPath, action: Action) -> storage::Result<Option<Reason>> {
         let names = path.names();
-        let (names, needed) = match action {
-            Action::Read => (names, Access::READ_OK),
-            Action::Write => (names, Access::WRITE_OK),
-            Action::Delete => (&names[..names.len().saturating_sub(1)], Access::WRITE_OK),
-        };
+        match action {
+            Action::Read => self.refusal_of(names, Access::READ_OK),
+            Action::Write => self.refusal_of(names, Access::WRITE_OK),
+            // The mode of the file does not matter for its deletion, but its immutability does.
+            Action::Delete => match self.refusal_of(names, Access::WRITE_OK)? {
+                Some(reason) if reason.cause == "attribute" => Ok(Some(reason)),
+                Some(_) | None => self.refusal_of(&names[..names.len().saturating_sub(1)], Access::WRITE_OK),
+            },
+        }
+    }
+
+    fn refusal_of(&self, names: &[Name], needed: Access) -> storage::Result<Option<Reason>> {
         let below: PathBuf = names.iter().map(|name| OsStr::from_bytes(name.host_bytes())).collect();
         let on_host = self.config().path.join(below);
         let name = self.shown(names);

@@ -30,8 +30,8 @@ impl Volume {
         self.respelled_by(path, Name::may_stand_for_another, posix_spelling)
     }
 
-    /// The path that an operator means, with backslashes between its names. The text may have the
-    /// host's names that SMB forbids, such as `run 10:30`, unless it names a stream that exists.
+    /// Parses an operator's path, with backslashes between its names. A colon means a stream if that
+    /// stream exists. Otherwise it is part of a name on the host, as in `run 10:30`.
     #[doc(hidden)]
     pub fn typed_path(&self, text: &str) -> Result<SmbPath> {
         let exists = |path: &SmbPath| self.lookup(path).is_ok_and(|lookup| lookup.found.is_some());

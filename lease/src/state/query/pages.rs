@@ -24,7 +24,7 @@ impl View {
         first_of(self.files.iter().flat_map(|file| locks_of(file, first)).collect(), most, |lock| (lock.number, lock.part))
     }
 
-    /// The files for which a request waits, at most so many.
+    /// Up to `most` files on which a request waits.
     #[doc(hidden)]
     pub fn files_with_parked(&self, most: usize) -> Vec<FileKey> {
         self.files.iter().filter(|file| !file.parked().is_empty()).take(most).map(|file| file.key().clone()).collect()

@@ -24,14 +24,18 @@ impl ClusterReport {
         self.members.iter().find(|member| member.node == node)
     }
 
-    /// True if the cluster would lose its majority with this node.
-    pub fn depends_on(&self, node: &str) -> bool {
+    /// True if the cluster would lose its majority if this node stopped. None while nobody leads.
+    pub fn needs_for_majority(&self, node: &str) -> Option<bool> {
         let is_voter = self.member(node).is_some_and(|member| member.role != "learner");
-        is_voter && self.members.len() > 1 && self.survives_failures == Some(0)
+        if !is_voter || self.members.len() == 1 {
+            return Some(false);
+        }
+        self.survives_failures.map(|spare| spare == 0)
     }
 }
 
-/// Surveys the cluster until a condition holds, or the time is over. None if a survey fails.
+/// Surveys the cluster until a condition holds. When the time is over, it returns the last report,
+/// even if the condition is false. None if a survey fails.
 pub async fn survey_until<F: Future<Output = Option<ClusterReport>>>(
     survey: impl Fn() -> F,
     holds: impl Fn(&ClusterReport) -> bool,
@@ -58,12 +62,18 @@ pub async fn check_after_drain<F: Future<Output = Option<ClusterReport>>>(
     if survey_until(&survey, shows_drain).await.is_none() {
         return Ok(None);
     }
+    // During an election the other nodes are up but not ready, and the check has to wait.
     let is_decided = |report: &ClusterReport| {
         report.members.len() == 1
-            || report.members.iter().any(MemberReport::is_in_service)
+            || report.survives_failures.is_some() && report.members.iter().any(MemberReport::is_in_service)
             || report.check_drain(node, true).is_err()
     };
     let report = survey_until(&survey, is_decided).await;
     report.as_ref().map_or(Ok(()), |report| report.check_drain(node, true))?;
     Ok(report)
+}
+
+/// The message for a drain that [`check_after_drain`] has refused, and that could not be undone.
+pub fn stays_drained(node: &str, why: &str) -> String {
+    format!("no other node serves, and {node} could not be resumed: {why}. Run: tenure node resume {node}")
 }

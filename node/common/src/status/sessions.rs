@@ -80,11 +80,14 @@ impl SessionsReport {
         }
     }
 
-    /// The user and the address of a client's first session.
+    /// A client's user and address. A client with several users, such as a terminal server, is named
+    /// by its address alone.
     pub fn name_of_client(&self, client: ClientGuid) -> Option<String> {
         let client = client.to_string();
-        let session = self.sessions.iter().find(|session| session.client == client)?;
-        Some(format!("{} at {}", session.user, session.address))
+        let mut sessions = self.sessions.iter().filter(|session| session.client == client);
+        let first = sessions.next()?;
+        let has_one_user = sessions.all(|session| session.user == first.user);
+        Some(if has_one_user { format!("{} at {}", first.user, first.address) } else { first.address.clone() })
     }
 
     /// The sessions that have waited lately, and that use this share. An empty name means any share.

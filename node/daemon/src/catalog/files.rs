@@ -225,7 +225,7 @@ impl CatalogNode {
         }
         if before.is_none() && path.try_exists().is_ok_and(|exists| !exists) {
             return Err(format!(
-                "its folder {} cannot be used, because it does not exist. Check that the storage is mounted there. For a new share, --mkdir makes the folder through one node",
+                "its folder {} cannot be used, because it does not exist. Check that the storage is mounted there. For a new share, --mkdir makes the folder",
                 path.display()
             ));
         }

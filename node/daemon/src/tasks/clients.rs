@@ -25,7 +25,7 @@ use crate::catalog::CatalogNode;
 const OPENS_PER_PAGE: u32 = 5000;
 /// How long a node may take for a page.
 const PAGE_WITHIN: Duration = Duration::from_secs(4);
-/// How long it asks the storage for the real names behind short ones.
+/// The time for each page to look up the host's names behind short names.
 const HOST_NAMES_WITHIN: Duration = Duration::from_secs(1);
 const CLOSED_AT_ONCE: usize = 16;
 
@@ -53,9 +53,11 @@ fn comparable(path: &str) -> String {
 
 impl Search {
     pub(super) fn new(wanted: pb::ListOpenFilesRequest, text: &str) -> Search {
-        let path = file_path::parse(text).map(|parsed| format!("{}/{}", parsed.share, parsed.path));
+        // The share is a word of its own, because the list has a user's folder between a share of homes and the path.
+        let path = file_path::parse(text).map(|parsed| format!("{} {}", parsed.share, parsed.path));
         let comparable = comparable(path.as_deref().unwrap_or(text));
-        let words = comparable.trim_matches('\\').split([' ', '*']).filter(|word| !word.is_empty()).map(str::to_owned).collect();
+        let words = comparable.split([' ', '*']).map(|word| word.trim_matches('\\'));
+        let words = words.filter(|word| !word.is_empty()).map(str::to_owned).collect();
         Search { wanted, text: text.to_owned(), words }
     }
 

@@ -101,7 +101,7 @@ impl CatalogNode {
         let name = names.next().unwrap_or_default();
         let share = match self.share_named(name).await {
             Err(status) if status.code() == Code::NotFound => {
-                // With the key `homes`, a user connects under the own name.
+                // With the key `homes`, the user's name also works as a share's name.
                 let is_own_name = user.rsplit('\\').next().is_some_and(|user| lease::case::same(user, name));
                 let homes = Record::all(&self.applied(), Kind::Share).find(|share| is_own_name && share.text(key::HOMES).is_some());
                 homes.ok_or_else(|| Status::not_found(format!("{}. Write the path as SHARE/FOLDER/FILE", status.message())))?
@@ -161,6 +161,8 @@ impl CatalogNode {
                 answer => return answer,
             }
         }
-        Err(Status::failed_precondition("no node of this version that answers serves the share now: tenure doctor says why"))
+        Err(Status::failed_precondition(
+            "no reachable node serves the share, or those that do are too old for this command: tenure doctor says why",
+        ))
     }
 }

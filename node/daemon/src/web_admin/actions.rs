@@ -12,7 +12,7 @@ use rpc::proto::v1::file_server_service_server::FileServerService as _;
 use rpc::proto::v1::management_service_server::ManagementService as _;
 use tenure_catalog::{Kind, Record, Type, key, quoted};
 use tenure_common::output::Report as _;
-use tenure_common::status::drain::{check_after_drain, survey_until};
+use tenure_common::status::drain::{check_after_drain, stays_drained, survey_until};
 use tenure_common::status::tasks::EndedSessions;
 use tenure_common::status::{ClusterReport, MemberReport, unfenced};
 use tonic::{Request, Status};
@@ -21,6 +21,7 @@ use super::form::{Fields, url};
 use super::frame::{Visit, link, success};
 use super::record_form::{field_names, shown_value};
 use super::{changes, new_share, records};
+use crate::catalog::CatalogNode;
 use crate::own_survey::Surveyor;
 
 /// The time for a page and its style sheet to reach the browser, before the node's addresses move.
@@ -96,8 +97,9 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
         "drain" => return Box::pin(drain(visit, form.get("node").parse().map_err(|_| malformed("node"))?)).await,
         "resume" => {
             let node: NodeId = form.get("node").parse().map_err(|_| malformed("node"))?;
-            visit.site.node().drain_member(node, true).await?;
-            // The page below the message is to show the new state.
+            let resume = move |own: Arc<CatalogNode>| async move { own.drain_member(node, true).await };
+            visit.site.node().audited((format!("ask {node} to resume"), String::new()), resume).await?;
+            // Wait until the node serves, so that the page shows its new state.
             let serves = |report: &ClusterReport| report.member(&node.to_string()).is_none_or(MemberReport::is_in_service);
             Box::pin(survey_until(|| async { visit.site.surveyor.survey().await.ok() }, serves)).await;
             success(&format!("{node} serves again."), &[])
@@ -106,15 +108,18 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
     }))
 }
 
-/// Drains a node, and resumes it if another drain has meanwhile taken the last other node.
-async fn drain_unless_last(surveyor: &Surveyor, node: NodeId) -> Result<(), Status> {
-    let own = &surveyor.0.catalog;
-    own.drain_member(node, false).await?;
-    if let Err(refusal) = check_after_drain(&node.to_string(), || async { surveyor.survey().await.ok() }).await {
-        own.drain_member(node, true).await?;
-        return Err(Status::failed_precondition(refusal.to_string()));
-    }
-    Ok(())
+/// Drains a node, and resumes it if another drain has meanwhile taken the last other node. All steps
+/// are one audited command, which goes on if the browser leaves.
+async fn drain_unless_last(surveyor: Surveyor, node: NodeId) -> Result<(), Status> {
+    let own = Arc::clone(&surveyor.0.catalog);
+    let drain = move |own: Arc<CatalogNode>| async move {
+        let name = node.to_string();
+        own.drain_member(node, false).await?;
+        let Err(refusal) = check_after_drain(&name, || async { surveyor.survey().await.ok() }).await else { return Ok(()) };
+        own.drain_member(node, true).await.map_err(|status| Status::failed_precondition(stays_drained(&name, status.message())))?;
+        Err(Status::failed_precondition(refusal.to_string()))
+    };
+    own.audited((format!("ask {node} to drain"), String::new()), drain).await.map(drop)
 }
 
 async fn drain(visit: &Visit<'_>, node: NodeId) -> Result<Outcome, Status> {
@@ -122,7 +127,7 @@ async fn drain(visit: &Visit<'_>, node: NodeId) -> Result<Outcome, Status> {
     report.check_drain(&node.to_string(), false).map_err(|failure| Status::failed_precondition(failure.to_string()))?;
     let has_address = own.options.pool.iter().flat_map(|pool| pool.statuses()).any(|address| address.held);
     let Some(peer) = rpc::caller().address.filter(|_| node == own.config.node && has_address && report.members.len() > 1) else {
-        drain_unless_last(&visit.site.surveyor, node).await?;
+        Box::pin(drain_unless_last(visit.site.surveyor.clone(), node)).await?;
         return Ok(Outcome::Done(success(&format!("{node} is drained, and its pool addresses move to other nodes."), &[])));
     };
     // The browser may use an address that the drain takes away, so the answer has to leave first.
@@ -130,7 +135,7 @@ async fn drain(visit: &Visit<'_>, node: NodeId) -> Result<Outcome, Status> {
     let surveyor = visit.site.surveyor.clone();
     tokio::spawn(rpc::as_administrator(&visit.logon.name, peer, async move {
         tokio::time::sleep(PAGE_ARRIVES_WITHIN).await;
-        Box::pin(drain_unless_last(&surveyor, node)).await
+        Box::pin(drain_unless_last(surveyor, node)).await
     }));
     Ok(Outcome::Leaving(success(&format!("{node} begins to drain. This page shows the result in a moment."), &[])))
 }

@@ -89,8 +89,8 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Markup, Status> {
         visit.site.service.list_catalog_changes(Request::new(pb::ListCatalogChangesRequest {})).await?.into_inner().changes;
     let row = |change: pb::PastChange| {
         let unshown = change.records.saturating_sub(change.differences.len() as u64);
-        let rest =
-            (unshown > 0).then(|| format!("And {} more, which the search misses and the audit log has", count(unshown, "record")));
+        let rest = (unshown > 0)
+            .then(|| format!("And {} more. The search does not cover them: see the audit log", count(unshown, "record")));
         let what = change.differences.iter().cloned().chain(rest).collect::<Vec<_>>().join(". ");
         Row {
             texts: vec![change.number.to_string(), clock(change.unix_seconds * 1000), change.who.clone(), what],

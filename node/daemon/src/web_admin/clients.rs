@@ -56,7 +56,14 @@ pub(super) async fn sessions(visit: &Visit<'_>) -> Result<Markup, Status> {
     Ok(html! { h1 { "Sessions" } (session_list(visit, None).await?) })
 }
 
-/// The list names a home's folder after its share, and a client sees that folder as the share's top.
+/// The list of a file's opens. It searches by the last name alone, because an open may be listed
+/// under a nested share.
+pub(super) fn url_of_opens(path: &str) -> String {
+    let name = path.rsplit(['/', '\\']).find(|name| !name.is_empty()).unwrap_or(path);
+    url("/files", &[("file", name)])
+}
+
+/// Drops the user's folder: the list's `homes/ann/a.txt` is `homes/a.txt` to a client.
 fn path_for_clients(catalog: &Catalog, listed: &str) -> String {
     let mut names = listed.split('/');
     let share = names.next().unwrap_or_default();

@@ -58,12 +58,14 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
     let member = report.member(name);
     let member = member.ok_or_else(|| Status::not_found(format!("There is no node {}.", quoted(name))))?;
     let is_in_service = member.is_in_service();
+    let is_needed = report.needs_for_majority(name);
     let (class, state) = match clients.get(name) {
         _ if !member.up => ("bad", format!("{name} does not answer.")),
         _ if is_in_service => ("", format!("{name} is in service. Drain it before you work on its machine.")),
         // A drained leader passes through this state while it hands its leadership over.
         _ if !member.is_drained() => ("warning", format!("{name} is not ready at this moment.")),
-        _ if report.depends_on(name) => {
+        _ if is_needed.is_none() => ("warning", format!("{name} is drained. Do not stop it yet, because no node leads.")),
+        _ if is_needed == Some(true) => {
             ("bad", format!("{name} is drained. Do not stop it, because the cluster would lose its majority."))
         }
         Some(0) => ("good", format!("{name} is drained, and has no client. You can stop it now.")),

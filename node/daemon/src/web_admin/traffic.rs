@@ -162,8 +162,8 @@ async fn waiting_clients(visit: &Visit<'_>, share: &str) -> Result<Markup, Statu
     })
 }
 
-/// The requests of all shares that wait for another client now. The means count a request only once
-/// it is answered.
+/// The requests of all shares that wait for another client now. The averages leave them out,
+/// because those count only answered requests.
 async fn blocked_requests(visit: &Visit<'_>, sessions: &SessionsReport) -> Result<Markup, Status> {
     let coordinator = &visit.site.node().coordinator;
     let unavailable = |why| rpc::status::unavailable(&why);
@@ -176,14 +176,14 @@ async fn blocked_requests(visit: &Visit<'_>, sessions: &SessionsReport) -> Resul
             file.opens.iter().map(|open| open.client).filter(|client| Some(*client) != parked.client).collect();
         let waiter = parked.client.as_ref().map_or_else(|| "a node or an NFS client".to_owned(), named);
         let mut row = cells(&[waiter, parked.what.clone(), some_of(others.iter().map(named))]);
-        row.push(link(&url("/files", &[("file", &file.name)]), &file.name));
+        row.push(link(&clients::url_of_opens(&file.name), &file.name));
         row
     };
     let requests = files.iter().flat_map(|file| file.parked.iter().map(move |parked| (file, parked)));
     Ok(html! {
         @if !files.is_empty() {
             h2 { "Waiting now, in any share" }
-            (table(&["client~", "request", "waits for~", "file~"], requests.take(BLOCKED_SHOWN).map(row), ""))
+            (table(&["client~", "request", "also open by~", "file~"], requests.take(BLOCKED_SHOWN).map(row), ""))
         }
     })
 }

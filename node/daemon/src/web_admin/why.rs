@@ -2,8 +2,9 @@
 
 use maud::{Markup, html};
 use rpc::proto::v1 as pb;
+use tenure_common::status::file_path;
 
-use super::form::url;
+use super::clients::url_of_opens;
 use super::frame::{Visit, failure, link, table, text};
 
 pub(super) async fn page(visit: &Visit<'_>) -> Markup {
@@ -32,8 +33,7 @@ pub(super) async fn page(visit: &Visit<'_>) -> Markup {
 }
 
 fn verdicts(explained: &pb::ExplainAccessResponse, path: &str) -> Markup {
-    // The open may have come through a share inside this one, under another path.
-    let file_name = path.rsplit(['/', '\\']).find(|name| !name.is_empty()).unwrap_or(path).trim_matches('"');
+    let opens = url_of_opens(&file_path::parse(path).map(|parsed| parsed.path).unwrap_or_default());
     let row = |verdict: &pb::AccessVerdict| {
         let class = match verdict.verdict.as_str() {
             "yes" => "good",
@@ -42,7 +42,7 @@ fn verdicts(explained: &pb::ExplainAccessResponse, path: &str) -> Markup {
         };
         let reason = html! {
             (text(&verdict.reason))
-            @if ["open", "lock"].contains(&verdict.cause.as_str()) { " " (link(&url("/files", &[("file", file_name)]), "Show its opens")) }
+            @if ["open", "lock"].contains(&verdict.cause.as_str()) { " " (link(&opens, "Show its opens")) }
         };
         vec![text(&verdict.action), html! { strong class=(class) { (verdict.verdict) } }, reason]
     };

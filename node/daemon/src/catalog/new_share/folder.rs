@@ -9,13 +9,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustix::fs::{Access, Mode, OFlags};
+use rustix::io::Errno;
 use smb::files::MountTable;
 use tenure_catalog::{Kind, Record, folder_of};
 
 use crate::catalog::CatalogNode;
 use crate::catalog::files::on_own_thread;
 
-const NODES_FOLDER: &str = ".tenure";
+const HIDDEN_FOLDER: &str = ".tenure";
 const MODE: u32 = 0o755;
 /// The group may write, and new files inherit the group.
 const MODE_FOR_GROUP: u32 = 0o2770;
@@ -70,7 +71,7 @@ impl CatalogNode {
             Ok(found) => {
                 node.allowed_folder(&path)?;
                 // A removed share leaves the node's own folder behind.
-                let is_of_node = |entry: io::Result<DirEntry>| entry.is_ok_and(|entry| entry.file_name() == NODES_FOLDER);
+                let is_of_node = |entry: io::Result<DirEntry>| entry.is_ok_and(|entry| entry.file_name() == HIDDEN_FOLDER);
                 let is_empty = found.is_dir() && fs::read_dir(&path).is_ok_and(|mut entries| entries.all(is_of_node));
                 Ok(if is_empty { Found::Empty } else { Found::NotEmpty })
             }
@@ -81,18 +82,23 @@ impl CatalogNode {
                     format!("the node makes only the last folder of a path, and cannot use {}: {error}", parent.display())
                 })?;
                 node.allowed_place(&path, real_parent.join(name))?;
-                match rustix::fs::access(&real_parent, Access::WRITE_OK | Access::EXEC_OK) {
-                    Ok(()) => Ok(Found::Nothing),
-                    Err(error) => Err(format!(
-                        "the node's user cannot write to {}: {error}. Choose a folder that belongs to that user, or give it one with chown",
-                        parent.display()
-                    )),
-                }
+                let writable = rustix::fs::access(&real_parent, Access::WRITE_OK | Access::EXEC_OK);
+                writable.map(|()| Found::Nothing).map_err(|error| unwritable(parent, error))
             }
             Err(error) => Err(format!("its folder {} cannot be used: {error}", path.display())),
         })
         .await
     }
+}
+
+/// Tells an operator why the node cannot make a folder in `parent`.
+fn unwritable(parent: &Path, error: Errno) -> String {
+    let advice = match error {
+        Errno::ACCESS => ". Choose a folder that belongs to that user, or give it one with chown",
+        Errno::ROFS => ". Check the options of its mount, and the service's ReadWritePaths",
+        _ => "",
+    };
+    format!("the node's user cannot write to {}: {error}{advice}", parent.display())
 }
 
 #[derive(Debug, Clone)]
@@ -112,12 +118,14 @@ impl NewFolder {
 
     fn make_now(&self) -> io::Result<()> {
         DirBuilder::new().mode(MODE).create(&self.path)?;
-        let completed = self.complete();
-        if completed.is_err() {
-            // A second attempt would take the folder as it is.
-            fs::remove_dir(&self.path)?;
+        let Err(error) = self.complete() else { return Ok(()) };
+        // A retry would keep the folder with its wrong group and mode.
+        match fs::remove_dir(&self.path) {
+            Ok(()) => Err(error),
+            Err(stays) => {
+                Err(io::Error::other(format!("{error}. Remove the unfinished folder, which the node could not: {stays}")))
+            }
         }
-        completed
     }
 
     /// Gives the new folder its group and its mode.

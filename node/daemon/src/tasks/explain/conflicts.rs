@@ -30,7 +30,8 @@ fn other_writer<'a>(file: &'a FileInfo, action: &str) -> Option<&'a OpenInfo> {
     if file.directory || action == "delete" {
         return None;
     }
-    file.opens.iter().find(|open| open.access.0 & (Access::WRITE_DATA | Access::APPEND_DATA | Access::DELETE) != 0)
+    let writers = file.opens.iter().filter(|open| open.access.0 & (Access::WRITE_DATA | Access::APPEND_DATA | Access::DELETE) != 0);
+    writers.min_by_key(|open| may_be_cached(file, open))
 }
 
 /// True if the client may keep this open after its program has closed the file. A break ends such
@@ -38,6 +39,15 @@ fn other_writer<'a>(file: &'a FileInfo, action: &str) -> Option<&'a OpenInfo> {
 fn may_be_cached(file: &FileInfo, open: &OpenInfo) -> bool {
     let is_own = |lease: &&LeaseInfo| open.key == Some(lease.key) && lease.client == open.client;
     open.oplock == OplockLevel::Batch || file.leases.iter().filter(is_own).any(|lease| lease.state.handles())
+}
+
+/// The end of a sentence on an open that may be only a cached handle.
+fn caveat(file: &FileInfo, open: &OpenInfo) -> &'static str {
+    if may_be_cached(file, open) { ", unless its program has closed the file by now" } else { "" }
+}
+
+fn is_disconnected_persistent(open: &OpenInfo) -> bool {
+    open.session.is_none() && open.durable.as_ref().is_some_and(|durable| durable.persistent)
 }
 
 /// The first lock that forbids an action on its bytes. Any lock forbids writing, and an exclusive one also reading.
@@ -73,10 +83,10 @@ impl CatalogNode {
             let action = verdict.action.as_str();
             let (word, cause, reason) = if file.delete_pending {
                 ("no", "open", "The file is deleted, and goes when its last open is closed.".to_owned())
-            } else if let Some(open) = file.opens.iter().find(|open| is_kept && open.session.is_none()) {
+            } else if let Some(open) = file.opens.iter().find(|open| is_kept && is_disconnected_persistent(open)) {
                 ("no", "open", format!("The {} is persistent, and keeps every other open out.", described(accounts, open).await))
             } else if let Some(open) = conflicting_open(&file, action) {
-                let unless = if may_be_cached(&file, open) { ", unless its program has closed the file by now" } else { "" };
+                let unless = caveat(&file, open);
                 ("no", "open", format!("The {} lets no other open {action}{unless}.", described(accounts, open).await))
             } else if let Some(held) = conflicting_lock(&locks, action) {
                 let owner = match file.opens.iter().find(|open| held.owner == LockOwner::Open(open.id)) {
@@ -88,8 +98,10 @@ impl CatalogNode {
                 let bytes = if reaches_end { "all bytes".to_owned() } else { format!("{} bytes", range.length) };
                 ("partly", "lock", format!("{owner} has locked {bytes} from offset {}.", range.offset))
             } else if let Some(open) = other_writer(&file, action) {
+                let unless = caveat(&file, open);
                 let open = described(accounts, open).await;
-                ("partly", "open", format!("The {open} may write or delete. That keeps out a program which shares only reading."))
+                let effect = "That keeps out programs such as Office, which allow no other writer";
+                ("partly", "open", format!("The {open} may write or delete{unless}. {effect}."))
             } else {
                 continue;
             };
