@@ -64,7 +64,7 @@ def check_wrong_changes_are_refused() -> None:
             ("data folder", cluster.own / "data1" / "log"),
             ("on n2", cluster.own / "data2"),
             ("certificates", cluster.own / "node"),
-            ("No such file", cluster.root / "missing"),
+            ("does not exist", cluster.root / "missing"),
             ("overlap", cluster.root),
             ("overlap", cluster.root / "twin"),
         ):
