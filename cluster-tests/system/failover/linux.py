@@ -1,5 +1,6 @@
 """Linux' own SMB client, and the unit's drop-ins under systemd."""
 
+import errno
 import os
 import time
 from contextlib import AbstractContextManager
@@ -24,8 +25,9 @@ mount -t cifs //{V4}/share /run/m -o user=alice,pass=secret,vers=3.1.1,persisten
 cd /run
 going() {{ ! ls /run/host | grep -qx stop; }}
 (n=0; while going; do printf '%04096d' $((n++)); sleep 0.02; done | dd of=m/dd bs=4096 iflag=fullblock oflag=direct; echo "dd: $?") &
+# Linux 6.12 fails a read that a failover interrupts with EAGAIN (docs/clients.md). Any other error ends fio.
 fio --name=v --filename=m/fio --size=1m --rw=randwrite --direct=1 --fallocate=none --thinktime=5ms --thread \\
-    --time_based --runtime=1h --verify=crc32c --verify_backlog=32 --verify_fatal=1 &
+    --time_based --runtime=1h --verify=crc32c --verify_backlog=32 --verify_fatal=1 --ignore_error=EAGAIN &
 while going; do sleep 1; done
 kill -INT $! && echo "fio has run to the end"
 wait
@@ -142,7 +144,8 @@ def check_dd_and_fio_go_on() -> None:
             (own / "stop").touch()
             until("the programs have ended", lambda: "\nended" in (own / "output").read_text())
         output = (own / "output").read_text()
-        assert all(words in output for words in ("dd: 0", "fio has run to the end", "err= 0")), output
+        assert all(words in output for words in ("dd: 0", "fio has run to the end")), output
+        assert "err= 0" in output or f"err={errno.EAGAIN}" in output, output
         equal((cluster.share / "dd").read_bytes(), b"".join(b"%04096d" % number for number in range(size() // 4096)))
 
 
@@ -172,8 +175,8 @@ def check_unix_permissions_under_systemd() -> None:
         client.mkdir("team\\made")
         client.put("team\\made\\file", b"new")
         until("the guest has ended", lambda: "\nended" in (own / "output").read_text())
-        # The four capabilities for files, and the three for the network.
-        has((own / "output").read_text(), "000000000000341b", "made 61001 62001 2755", "file 61001 62001 744")
+        # The four capabilities for files, the two for quotas, and the three for the network.
+        has((own / "output").read_text(), "00000000000034db", "made 61001 62001 2755", "file 61001 62001 744")
 
 
 def check_a_join_and_a_default_mount_under_systemd() -> None:
