@@ -263,7 +263,7 @@ impl ShareSpec {
 
     /// True if this user may connect to the share with SMB.
     pub fn admits(&self, token: &Token) -> bool {
-        self.smb && (self.anonymous || token.with_logon().any(|token| !token.is_anonymous())) && self.lists_admit(token)
+        self.smb && (self.anonymous || !token.is_anonymous()) && self.lists_admit(token)
     }
 
     /// True if a client with this address may use the share.

@@ -215,12 +215,6 @@ impl Session {
         Arc::clone(&self.token.lock())
     }
 
-    /// The token of the user who has logged on, even if the client has made the session anonymous.
-    pub(crate) fn logon_token(&self) -> Arc<Token> {
-        let token = self.token();
-        token.with_logon().nth(1).map_or_else(|| Arc::clone(&token), |user| Arc::new(user.clone()))
-    }
-
     /// The client has logged on again. Its opens stay, as long as its user has the rights to them.
     pub(crate) fn set_token(&self, token: Token) {
         *self.token.lock() = Arc::new(token);
@@ -310,7 +304,7 @@ impl Session {
         let id = self.tree_last.fetch_add(1, Ordering::Relaxed).checked_add(1).ok_or(NtStatus::INSUFFICIENT_RESOURCES)?;
         let (posix_share, repeats) = (OnceLock::new(), RepeatWindow::new());
         let standing = match &target {
-            Target::Disk(share) => Some(share.config().standing(&self.logon_token())).into(),
+            Target::Disk(share) => Some(share.config().standing(&self.token())).into(),
             Target::Pipes(_) => None.into(),
         };
         let tree = Arc::new(Tree {

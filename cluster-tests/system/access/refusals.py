@@ -32,13 +32,15 @@ EXECUTE, WRITE_OWNER = 0x20, 0x80000
 DENIED = "ACCESS_DENIED"
 
 
-def check_a_second_logon_as_anonymous_sheds_no_list() -> None:
+def check_a_second_logon_as_another_user_ends_the_session() -> None:
     with Cluster() as cluster:
         cluster.form()
-        put(cluster.open_share("apps", "permissions=unix", "force_user=alice", "read=bob") / "ledger", mode=0o600)
-        bob = Smb("bob", "apps")
-        bob.log_on(None)
-        equal((outcome(bob.put, "ledger"), outcome(bob.connect, "apps")), (DENIED, DENIED))
+        put(cluster.open_share("apps", "permissions=windows", "anonymous=true") / "ledger")
+        for first, second in (("bob", None), (None, "bob"), ("bob", "alice")):
+            client = Smb(first, "apps")
+            client.log_on(first)
+            equal(outcome(client.put, "ledger"), "OK")
+            equal((outcome(client.log_on, second), outcome(client.put, "ledger")), (DENIED, "USER_SESSION_DELETED"))
 
 
 def check_deny_write_binds_nfs_users_of_the_host_and_those_without_a_password() -> None:

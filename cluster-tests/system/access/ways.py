@@ -102,7 +102,7 @@ def reconnect(access: int, request: Callable[[Smb, bytes, str], object], client:
 
 def second_logon(access: int, request: Callable[[Smb, bytes, str], object], client: Smb, folder: str) -> Request:
     file = client.open(f"{folder}/f", access)
-    client.log_on(None)
+    client.log_on(client.user)
     return partial(request, client, file, folder)
 
 

@@ -16,7 +16,7 @@ pub struct Token {
     uid: Option<u32>,
     /// The first is the primary group.
     gids: Vec<u32>,
-    /// The user who has logged on, if the session is anonymous since, or if that user is squashed.
+    /// The user who has logged on, if that user is squashed.
     logon: Option<Box<Token>>,
     member: OfDomain,
     only_reads: bool,
@@ -63,13 +63,6 @@ impl Token {
         Token::anonymous().with_group(&Sid::from_bytes(&EVERYONE)).with_ids(&[UnixId::User(NOBODY), UnixId::Group(NOBODY)])
     }
 
-    /// The token of a user's session that its client has made anonymous. A share's keys, such as `deny`, go on binding that user.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn made_anonymous(self) -> Token {
-        if self.is_anonymous() { self } else { Token { logon: Some(Box::new(self)), ..Token::anonymous() } }
-    }
-
     /// The token of an account to which a share squashes a user. The share's lists bind both.
     #[doc(hidden)]
     #[must_use]
@@ -77,7 +70,7 @@ impl Token {
         Token { logon: Some(Box::new(user)), ..self }
     }
 
-    /// This token, and that of the user who has logged its session on, if that differs.
+    /// This token, and that of the squashed user for whom it stands, if there is one.
     #[doc(hidden)]
     pub fn with_logon(&self) -> impl Iterator<Item = &Token> {
         std::iter::once(self).chain(self.logon.as_deref())

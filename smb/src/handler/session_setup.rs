@@ -67,14 +67,14 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let mut flags = SessionFlags::empty();
     let security_context = setup.acceptor.token(&identity, &connection.config.users);
     if let Some(session) = session_of(context, id)? {
-        if matches!(&identity, Identity::User(name) if **name != *session.user) {
-            // He would act under the keys of the first, and without any under those of nobody: whoever passes on what another says could.
+        if user_of(&identity) != &*session.user {
+            // The session keeps its keys, so a relayed logon would let their owner act as another user.
+            // Windows also refuses the change to the anonymous user.
             tracing::warn!(client = connection.peer, session = %id, "ending a session that reauthenticated as another user");
             end(&context.life, id).await?;
             return Err(NtStatus::ACCESS_DENIED);
         }
-        let is_anonymous = security_context.is_anonymous();
-        session.set_token(if is_anonymous { Token::clone(&session.token()).made_anonymous() } else { security_context });
+        session.set_token(security_context);
         session.note_logon(&setup.acceptor);
         for (_, share) in session.disk_trees() {
             share.renew_ids(&session.token(), session.user_name()).await;
@@ -87,6 +87,11 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     }
     SessionSetupResponse { flags, security_buffer: &token }.encode(out);
     Ok(NtStatus::SUCCESS)
+}
+
+/// The name under which the table knows a session's user.
+fn user_of(identity: &Identity) -> &str {
+    if let Identity::User(name) = identity { name } else { ANONYMOUS }
 }
 
 /// Starts the session of a client that has logged on.
@@ -111,7 +116,7 @@ async fn start(
     let mut flags = if encrypt { SessionFlags::ENCRYPT_DATA } else { SessionFlags::empty() };
     let keys = keys(negotiated, id, session_key, setup);
     let required = connection.signing_required || request.security_mode.contains(SecurityMode::SIGNING_REQUIRED);
-    let user = if let Identity::User(name) = identity { name.as_str() } else { ANONYMOUS };
+    let user = user_of(identity);
     if speaks_another_dialect(&context.life, negotiated, user) {
         tracing::info!(client = connection.peer, "a logon failed: a session with the same ClientGuid uses another dialect");
         return Err(NtStatus::USER_SESSION_DELETED);

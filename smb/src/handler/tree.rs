@@ -91,9 +91,7 @@ async fn connect_to_disk(
 ) -> Result<(Target, TreeConnectResponse), NtStatus> {
     let (config, token) = (slot.config(), session.token());
     let can_encrypt = session.keys.encryption.is_some() && !session.is_anonymous();
-    // A session that was made anonymous keeps its tree connects, and gets no new ones that a guest would not.
-    let is_let_in = config.lets_in(&token, &context.connection.origin) && (config.anonymous || !token.is_anonymous());
-    if !is_let_in || config.encrypt && !can_encrypt {
+    if !config.lets_in(&token, &context.connection.origin) || config.encrypt && !can_encrypt {
         slot.traffic().count(None, Some(Fault::Denied));
         return Err(NtStatus::ACCESS_DENIED);
     }

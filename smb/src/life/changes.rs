@@ -70,13 +70,13 @@ impl Life {
             );
             return Some(self.close_opens(Arc::clone(session), session.disconnect_tree(tree.id)));
         }
-        let standing = Some(share.config().standing(&session.logon_token()));
+        let standing = Some(share.config().standing(&session.token()));
         let has_changed = std::mem::replace(&mut *tree.standing.lock(), standing) != standing;
         has_changed.then(|| tokio::spawn(Arc::clone(self).close_opens_without_rights(Arc::clone(session), tree.id)))
     }
 
     async fn close_opens_without_rights(self: Arc<Self>, session: Arc<Session>, tree: u32) {
-        let token = session.logon_token();
+        let token = session.token();
         let mut lost = Vec::new();
         for open in session.opens().iter().filter(|open| open.tree == tree) {
             if open.has_lost_rights(Arc::clone(&token)).await {
@@ -93,16 +93,13 @@ impl Life {
             return true;
         } else if session.is_of_domain() {
             let (Some(domain), now) = (self.config.accounts().domain(), session.token()) else { return false };
-            if let Some(token) = now.with_logon().find_map(|token| domain.renewed(token)) {
-                session.swap_token(&now, if now.is_anonymous() { token.made_anonymous() } else { token });
+            if let Some(token) = domain.renewed(&now) {
+                session.swap_token(&now, token);
             }
             return true;
         }
         let Some(token) = self.config.users.known(&session.user) else { return false };
-        // A session that its client has made anonymous since stays so.
-        let now = session.token();
-        let token = if now.is_anonymous() { token.made_anonymous() } else { token };
-        if *now != token {
+        if *session.token() != token {
             session.set_token(token);
         }
         true
