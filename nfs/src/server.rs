@@ -131,9 +131,14 @@ impl Port {
     fn keep_following(self: &Arc<Self>) {
         let port = Arc::clone(self);
         tokio::spawn(self.stop.clone().run_until_cancelled_owned(async move {
+            let mut lives = port.lives.clone();
             loop {
                 let is_open = *port.is_open.lock();
-                tokio::time::sleep(if is_open { FOLLOW_EVERY } else { RETRY }).await;
+                // The node takes its addresses right after it has attached, and clients then need all ports.
+                tokio::select! {
+                    () = tokio::time::sleep(if is_open { FOLLOW_EVERY } else { RETRY }) => {}
+                    Ok(()) = lives.changed() => {}
+                }
                 port.follow_exports();
             }
         }));
