@@ -128,7 +128,24 @@ impl Directory {
 
     /// Looks an entry up past all caches. A change that could destroy another file relies on this.
     pub(crate) fn entry_now(&self, name: &Name) -> Result<Statx> {
-        self.volume.mount().entry(self, Some(self.id), name)
+        let look_up = || self.volume.mount().entry(self, Some(self.id), name);
+        match look_up() {
+            Err(Error::NotFound) if self.is_listed_in_ceph_snapshot(name)? => look_up(),
+            found => found,
+        }
+    }
+
+    /// True if this is a folder in a snapshot of CephFS, and its listing has the name.
+    ///
+    /// A folder of a snapshot also shows in its own `.snap`. `ceph-fuse` keeps only the path that it
+    /// has used last, and reports the other one as missing until a listing brings it back.
+    fn is_listed_in_ceph_snapshot(&self, name: &Name) -> Result<bool> {
+        if !self.volume.live().is_some_and(|live| live.mount().is_of_ceph()) {
+            return Ok(false);
+        }
+        let mut is_listed = false;
+        self.list(|listed, _| is_listed |= listed == *name)?;
+        Ok(is_listed)
     }
 
     /// Prepares a name that was found free, under the lock of [`changing`](Directory::changing), to be given to a file.
