@@ -307,7 +307,9 @@ def a_machine_is_lost_with_two_metadata_servers(lab: Lab) -> None:
     until("both metadata servers are active", lambda: run("ceph", "mds", "stat").count("up:active") == 2)
     os.setxattr(lab.points[0] / "available", "ceph.dir.pin", b"1")
     until("the second one has the share", lambda: "/available" in run("ceph", "tell", "mds.shared:1", "get", "subtrees"))
-    files, before = writing_on_n2(lab, "ranks"), blocklist()
+    before = blocklist()
+    # The fault has to follow at once, because the node syncs a file that is idle for 3 s.
+    files = writing_on_n2(lab, "ranks")
     with lab.fault("network", 2):
         goes_on_in_time(*files, time.monotonic())
         assert any(line.startswith(f"{HOSTS[1]}:") for line in set(blocklist()) - set(before))
