@@ -108,6 +108,8 @@ def programs_lose_nothing(storage: str) -> None:
             lab.insist("share", "set", share, "nfs3=true")
         with ThreadPoolExecutor(10 * len(shares)) as calls, booted() as linux:
             linux.start_lock_services()
+            # The guest's console then has each SMB status that is an error, which explains an errno.
+            linux.run("echo 2 >/proc/fs/cifs/cifsFYI")
             points = {share: mount(linux, share) for share in shares}
             running = {share: start_programs(linux, calls, points[share]) for share in shares}
             end = time.monotonic() + OPTIONS.seconds
@@ -123,8 +125,10 @@ def programs_lose_nothing(storage: str) -> None:
                 linux.call(programs.STOP.touch)
             ended, waiting = wait([program for share in shares for program in running[share].values()], PATIENCE)
             # A program that has failed keeps its lock, so its error explains why the others wait.
-            for error in filter(None, (program.exception() for program in ended)):
-                print(f"        a program has failed: {error!r}", flush=True)
+            for share in shares:
+                for name, program in running[share].items():
+                    if program in ended and program.exception():
+                        print(f"        '{name}' on {share} has failed: {program.exception()!r}", flush=True)
             assert not waiting, f"{len(waiting)} programs still wait:\n{describe_counters(lab, shares)}"
             done = {share: {name: program.result() for name, program in running[share].items()} for share in shares}
             for share in shares:

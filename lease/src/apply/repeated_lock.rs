@@ -38,16 +38,21 @@ impl File {
         is_of_linux && stranded < newer && new.key().is_some() && new.hold() == old.hold()
     }
 
+    /// This open, and the stranded ones whose locks Linux may take for its own.
+    fn with_replaced(&self, open: OpenId) -> impl Iterator<Item = OpenId> {
+        let replaced = self.stranded_opens().filter(move |stranded| self.may_stand_for(open, *stranded));
+        std::iter::once(open).chain(replaced)
+    }
+
     /// The number of the lock that an unlock through this open means.
     pub(super) fn lock_to_unlock(&self, open: OpenId, range: ByteRange) -> Option<u64> {
         let locks = self.locks()?;
-        let replaced = self.stranded_opens().filter(|stranded| self.may_stand_for(open, *stranded));
-        std::iter::once(open).chain(replaced).find_map(|holder| locks.exactly(LockOwner::Open(holder), range))
+        self.with_replaced(open).find_map(|holder| locks.exactly(LockOwner::Open(holder), range))
     }
 
     /// True if an unlock through this open may repeat one whose answer was lost.
     pub(super) fn may_repeat_unlock(&self, open: OpenId) -> bool {
-        self.handle(open).is_some_and(|handle| handle.locks_in_doubt.is_some())
+        self.with_replaced(open).filter_map(|holder| self.handle(holder)).any(|handle| handle.locks_in_doubt.is_some())
     }
 }
 

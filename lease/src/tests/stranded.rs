@@ -259,6 +259,17 @@ fn a_lock_follows_a_reconnect_that_linux_has_repeated_as_a_new_open() {
 }
 
 #[test]
+fn an_unlock_whose_answer_is_lost_can_be_repeated_through_a_new_open() {
+    let mut linux = Linux::new(Caching::None);
+    linux.world.outcome(1, lock(linux.session, linux.open)).unwrap();
+    let unlock = |session, open| Command::Unlock(Unlock { session, open, ranges: vec![RANGE], sequence: None });
+    assert_eq!(linux.world.outcome(1, unlock(linux.session, linux.open)), Ok(Outcome::Unlocked));
+    linux.fail_over();
+    let new = linux.world.open_id(2, leased(linux.session, 1, Caching::None));
+    assert_eq!(linux.world.outcome(2, unlock(linux.session, new)), Ok(Outcome::Unlocked));
+}
+
+#[test]
 fn a_repeated_shared_lock_needs_one_unlock() {
     let mut linux = Linux::new(Caching::None);
     for _ in 0..2 {
