@@ -60,7 +60,12 @@ impl Context {
     /// Finds the session of a SESSION_SETUP, if it is about one that exists. One that a connection is not bound to yet signs what is to bind it;
     /// what is not signed so is not about it (MS-SMB2 3.3.5.5).
     fn find_logon(&mut self, message: &[u8]) -> Result<(), NtStatus> {
-        let Some(session) = self.life.session(SessionId::new(self.header.session_id)) else { return Ok(()) };
+        let id = SessionId::new(self.header.session_id);
+        let Some(session) = self.life.session(id) else {
+            // A client that requires signing would not believe an unsigned USER_SESSION_DELETED.
+            self.note_signer(self.connection.past_signer(id), message);
+            return Ok(());
+        };
         if let Some(channel) = session.channel(self.connection.id) {
             return self.take_session(session, channel.signer, message);
         }
