@@ -98,7 +98,8 @@ def check_snapshots_and_quotas() -> None:
         # Each mount learns a folder's size by itself, and late.
         until("the room is back", lambda: all(size_and_free(one)[1] > 3 * MIB for one in (client, other)))
         client.put("file", b"")
-        fill(client, "file:one", 3)
+        # The size can rise once more, when Ceph counts the file's short stay in the recycle bin.
+        until("the stream fits", lambda: status(fill, client, "file:one", 3) == OK or client.delete("file:one"))
         assert size_and_free(other)[1] <= MIB
         equal((status(fill, other, "file:two", 3), status(fill, other, "beside", 3)), (DISK_FULL, DISK_FULL))
         for size, quota in (("", None), ("64M", 64 * MIB)):
