@@ -29,6 +29,14 @@ def fill(client: Client, name: str, mebibytes: int) -> None:
             file.write(bytes(1 << 16), offset)
 
 
+def fits(client: Client, name: str, mebibytes: int) -> bool:
+    """Fills a new file or stream, and deletes it again if there is no room."""
+    if status(fill, client, name, mebibytes) == OK:
+        return True
+    client.delete(name)
+    return False
+
+
 def check_snapshots_and_quotas() -> None:
     def share(name: str, *keys: str) -> Client:
         (points[0] / name).mkdir()
@@ -99,7 +107,7 @@ def check_snapshots_and_quotas() -> None:
         until("the room is back", lambda: all(size_and_free(one)[1] > 3 * MIB for one in (client, other)))
         client.put("file", b"")
         # The size can rise once more, when Ceph counts the file's short stay in the recycle bin.
-        until("the stream fits", lambda: status(fill, client, "file:one", 3) == OK or client.delete("file:one"))
+        until("the stream fits", partial(fits, client, "file:one", 3))
         assert size_and_free(other)[1] <= MIB
         equal((status(fill, other, "file:two", 3), status(fill, other, "beside", 3)), (DISK_FULL, DISK_FULL))
         for size, quota in (("", None), ("64M", 64 * MIB)):
