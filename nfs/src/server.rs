@@ -134,7 +134,7 @@ impl Port {
             let mut lives = port.lives.clone();
             loop {
                 let is_open = *port.is_open.lock();
-                // The node takes its addresses right after it has attached, and clients then need all ports.
+                // A new incarnation takes its pool addresses at once, so its ports must not wait.
                 tokio::select! {
                     () = tokio::time::sleep(if is_open { FOLLOW_EVERY } else { RETRY }) => {}
                     Ok(()) = lives.changed() => {}

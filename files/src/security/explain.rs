@@ -24,7 +24,7 @@ use crate::terms::AccessMask;
 const NAMED_MAX: usize = 12;
 const TOP_CANNOT_BE_DELETED: &str = "Nobody can delete the top folder of a share";
 
-/// What a user can do with a file, as far as the share and the file's permissions decide.
+/// A user's access to a file, judged by the share's keys and the file's permissions.
 #[derive(Debug)]
 pub struct Explanation {
     /// For reading, writing and deleting, in that order.
@@ -70,7 +70,7 @@ impl Action {
     }
 }
 
-/// What decides one action.
+/// The key, mode or ACL entry that allows or refuses one action.
 #[derive(Debug, Clone)]
 struct Reason {
     /// A value of `AccessVerdict.cause`.
@@ -277,7 +277,7 @@ impl Share {
     }
 }
 
-/// The sentence for a path that names no ordinary file. Other errors are those of the storage.
+/// Explains why a path names no ordinary file. An error of the storage is passed on.
 fn open_failure_text(error: Error) -> storage::Result<&'static str> {
     if matches!(error, Error::NotFound | Error::InvalidName) {
         Ok("No file has this name. Ask about its folder to learn whether the user can add one")

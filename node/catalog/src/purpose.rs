@@ -5,7 +5,7 @@ use std::str::FromStr;
 use super::key::{self, Key};
 use super::{Refusal, quoted};
 
-/// What a new share is for. The catalog stores only the resulting keys.
+/// The intended use of a new share. The catalog stores only the resulting keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
     Office,

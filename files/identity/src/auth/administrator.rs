@@ -24,7 +24,7 @@ pub struct Administrator {
     pub valid_by: String,
 }
 
-/// What a user may do in the pages.
+/// A user's role in the administration pages.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PageRole {

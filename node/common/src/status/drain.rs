@@ -1,5 +1,4 @@
-//! What follows the drain of a node: the check that another node still serves, and the advice on
-//! stopping it.
+//! Checks after a drain that another node still serves, and that the drained node may stop.
 
 use std::time::Duration;
 
@@ -73,7 +72,7 @@ pub async fn check_after_drain<F: Future<Output = Option<ClusterReport>>>(
     Ok(report)
 }
 
-/// The message for a drain that [`check_after_drain`] has refused, and that could not be undone.
+/// Tells the operator that the last serving node is still drained, because its resume has failed.
 pub fn stays_drained(node: &str, why: &str) -> String {
     format!("no other node serves, and {node} could not be resumed: {why}. Run: tenure node resume {node}")
 }

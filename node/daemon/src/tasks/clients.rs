@@ -53,7 +53,8 @@ fn comparable(path: &str) -> String {
 
 impl Search {
     pub(super) fn new(wanted: pb::ListOpenFilesRequest, text: &str) -> Search {
-        // The share is a word of its own, because the list has a user's folder between a share of homes and the path.
+        // The share's name is matched apart from the path. In a share of homes, the listed path has
+        // the user's folder between the two.
         let path = file_path::parse(text).map(|parsed| format!("{} {}", parsed.share, parsed.path));
         let comparable = comparable(path.as_deref().unwrap_or(text));
         let words = comparable.split([' ', '*']).map(|word| word.trim_matches('\\'));

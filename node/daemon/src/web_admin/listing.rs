@@ -14,7 +14,7 @@ const DESCENDING: &str = "down";
 pub(super) struct Listing<'a> {
     /// Marked as in [`table`](super::frame::table). One without a title has the rows' buttons.
     pub(super) columns: &'a [&'a str],
-    /// What a row stands for, such as `user`.
+    /// The noun for one row, such as `user`.
     pub(super) noun: &'a str,
     /// The name and the label of each search field. The list itself applies the one named `find`.
     pub(super) search: &'a [(&'a str, &'a str)],

@@ -21,7 +21,7 @@ const MODE: u32 = 0o755;
 /// The group may write, and new files inherit the group.
 const MODE_FOR_GROUP: u32 = 0o2770;
 
-/// What is at the path of a new share's folder.
+/// The state of a new share's folder before the node makes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Found {
     Nothing,

@@ -1,4 +1,4 @@
-//! What other clients' opens and locks forbid a user who has the rights to a file.
+//! Finds the opens and locks of other clients that keep an entitled user from a file.
 
 use lease::{Access, FileInfo, FileKey, LeaseInfo, LockInfo, LockOwner, OpenInfo, OplockLevel, Share};
 use raft::Consistency;
