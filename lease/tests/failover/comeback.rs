@@ -233,6 +233,10 @@ impl World {
         while let Some(sent) = self.breaks.pop_front() {
             let client = self.clients.iter().position(|client| client.guid == sent.client).unwrap();
             let file = (0..FILES).find(|file| file_key(*file) == sent.file).unwrap();
+            if self.opening == Some((client, file)) {
+                self.breaks_for_opening.push_back(sent);
+                continue;
+            }
             let hearer = &self.clients[client];
             let is_connected = hearer.link.is_some_and(|link| link.connection == sent.to.connection);
             let Some(handle) =

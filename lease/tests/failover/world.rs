@@ -35,6 +35,10 @@ pub(crate) struct World {
     pub(crate) versions: [u64; FILES],
     /// The breaks that are on their way to clients.
     pub(crate) breaks: VecDeque<Break>,
+    /// The client and the file of the open that is under way.
+    pub(crate) opening: Option<(usize, usize)>,
+    /// A client keeps the breaks of a file that it is opening, and acts on them once it has the open.
+    pub(crate) breaks_for_opening: VecDeque<Break>,
     answers: BTreeMap<RequestId, Answer>,
     marks: BTreeMap<&'static str, u64>,
     prints_entries: bool,
@@ -61,6 +65,8 @@ impl World {
             clients,
             versions: [0; FILES],
             breaks: VecDeque::new(),
+            opening: None,
+            breaks_for_opening: VecDeque::new(),
             answers: BTreeMap::new(),
             marks: BTreeMap::new(),
             prints_entries,
