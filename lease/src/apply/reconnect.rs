@@ -133,7 +133,14 @@ impl Step<'_> {
         };
         let (file, open) = match self.state.reconnectable(client, asked) {
             Ok(found) => found,
-            Err(rejection) => return Some(Err(rejection)),
+            Err(rejection) => {
+                // A client asks only once for an open that does not exist, and goes on to its next
+                // open. Linux repeats a reconnect after other refusals, which must not delay rivals.
+                if rejection == Rejection::NoSuchDurableOpen {
+                    self.note_reconnect(client);
+                }
+                return Some(Err(rejection));
+            }
         };
         let unheard = self.unheard_break(id.server, &file, open);
         self.take_back(&file, open, asked.session, client);
@@ -182,12 +189,14 @@ impl Step<'_> {
 
     /// Gives an open that waits for its client to a session.
     pub(super) fn take_back(&mut self, file: &FileKey, open: OpenId, session: SessionId, client: ClientGuid) {
-        if let Some(stranded) = self.state.file(file).and_then(|record| record.stranded(open)) {
-            // A lazy client's ordinary reconnects do not mean that more will follow.
-            let is_lazy = self.state.file(file).and_then(|record| record.handle(open)).is_some_and(Handle::is_reconnected_lazily);
-            if !is_lazy || stranded.stage == StrandedStage::Asked {
-                self.note_reconnect(client);
-            }
+        let handle = self.state.file(file).and_then(|record| record.handle(open));
+        let stranded = handle.and_then(|handle| handle.stranded);
+        let is_asked = stranded.is_some_and(|stranded| stranded.stage == StrandedStage::Asked);
+        // A lazy client's ordinary reconnects do not mean that more will follow.
+        if is_asked || !handle.is_some_and(Handle::is_reconnected_lazily) {
+            self.note_reconnect(client);
+        }
+        if stranded.is_some() {
             // Requests may wait for this sign of the client.
             self.wake.insert(file.clone());
         }

@@ -227,7 +227,8 @@ impl Step<'_> {
     /// Notes that a client is busy with its reconnects, so that its other opens go on waiting.
     pub(super) fn note_reconnect(&mut self, client: ClientGuid) {
         let now = self.state.now();
-        if self.state.reconnected_at(client).after(RECONNECTS_NOTED_EVERY) <= now {
+        let is_due = self.state.reconnected_at(client).after(RECONNECTS_NOTED_EVERY) <= now;
+        if is_due && self.state.rule_level() >= STRANDED_OPENS_SINCE {
             self.state.edit_client(client, |known| known.reconnected_at = now);
         }
     }

@@ -170,6 +170,22 @@ fn a_share_mode_meets_a_stranded_open_only_if_its_client_still_knows_it() {
 }
 
 #[test]
+fn a_client_is_not_silent_while_it_asks_for_opens_that_do_not_exist() {
+    let mut linux = Linux::new(Caching::RWH);
+    linux.fail_over();
+    let session = linux.world.session(1, 2, 99);
+    linux.world.parks(1, Command::Open(open(session)));
+    let stranded = linux.open;
+    for unknown in 100..105 {
+        assert_eq!(linux.wait(RECONNECT_AWAITED / 2, Duration::from_millis(250)), []);
+        linux.open = OpenId::new(unknown);
+        assert_eq!(linux.reconnect(), Err(Rejection::NoSuchDurableOpen));
+    }
+    linux.open = stranded;
+    assert!(linux.reconnect().is_ok());
+}
+
+#[test]
 fn a_client_is_not_silent_while_its_server_is() {
     let mut linux = Linux::new(Caching::RWH);
     linux.fail_over();
