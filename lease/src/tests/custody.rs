@@ -6,8 +6,8 @@ use super::snapshot::records;
 use super::world::{World, file, leased, open};
 use crate::limits::{CUSTODY, OPENS_PER_CUSTODY};
 use crate::{
-    Access, ByteRange, CUSTODY_SINCE, Caching, Command, Custodian, CustodyChange, CustodyCommand, EarlyOpen, Effect, Folder,
-    FolderStatus, ForeignAccess, Group, NfsClient, NfsLock, NfsOwner, NfsOwnerId, Open, OpenId, Operation, Outcome,
+    Access, ByteRange, CUSTODY_SINCE, Caching, Command, Custodian, CustodyAction, CustodyChange, CustodyCommand, EarlyOpen, Effect,
+    Folder, FolderStatus, ForeignAccess, Group, NfsClient, NfsLock, NfsOwner, NfsOwnerId, Open, OpenId, Operation, Outcome,
     PROMISES_BESIDE_CUSTODY_SINCE, RangeLock, Rejection, Sequence, SessionId, Settings, ShareId, ShareSettings, State, Subject,
 };
 
@@ -136,6 +136,16 @@ fn a_server_leaves_a_folder_alone_after_three_recalls() {
     }
     assert_eq!(custodian.status(folder(), at(72)), FolderStatus::Unavailable);
     assert_eq!(custodian.status(folder(), at(73)), FolderStatus::Borrowable);
+}
+
+#[test]
+fn a_server_returns_a_folder_only_after_its_request_to_borrow_it_is_answered() {
+    let mut custodian = Custodian::new(Duration::ZERO);
+    custodian.admit(Sequence::new(1), &borrow());
+    custodian.change(1, folder(), CustodyChange::Recalled, Duration::ZERO);
+    assert_eq!(custodian.actions(), []);
+    custodian.answered(Sequence::new(1), Duration::ZERO, 2, &Err(Rejection::FileNotAvailable));
+    assert_eq!(custodian.actions(), [CustodyAction::Ask(Box::new(Command::Custody(CustodyCommand::Return(folder()))))]);
 }
 
 #[test]

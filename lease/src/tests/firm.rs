@@ -1,15 +1,16 @@
 //! The table's side of firm custody. `tests/custody` simulates it together with the servers' side.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::fencing::{LOST, declaration};
 use super::intents::answers;
 use super::world::{World, file, leased, open};
 use crate::limits::{CUSTODY, DURABLE_TIMEOUT_MAX};
 use crate::{
-    Access, Action, Caching, Command, CreateGuid, CustodyCommand, DurableRequest, EarlyCommand, EarlyNames, EarlyOpen, Effect,
-    FIRM_CUSTODY_SINCE, FenceOrder, FileKey, Folder, Intent, IntentCommand, NameChange, NewName, Open, OpenId, Outcome, Rejection,
-    Seal, SessionId, ShareId, Writes,
+    Access, Action, Caching, Command, CreateGuid, Custodian, CustodyChange, CustodyCommand, DurableRequest, EarlyCommand,
+    EarlyNames, EarlyOpen, Effect, FIRM_CUSTODY_SINCE, FenceOrder, FileKey, Folder, Intent, IntentCommand, NameChange, NewName,
+    Open, OpenId, Operation, Outcome, Rejection, Seal, SessionId, ShareId, Writes,
 };
 
 const ID: OpenId = OpenId::new(5);
@@ -197,6 +198,18 @@ fn the_rename_of_a_folder_recalls_the_folders_below_it() {
         let intent = Intent::new(file(8), path.into(), file(7).file, change).of_folder(true);
         assert_eq!(answers(&Lent::new().world.act(2, IntentCommand::Intend(Arc::new(intent))).1).is_empty(), waits, "{path}");
     }
+}
+
+#[test]
+fn the_log_decides_the_first_mark_for_deletion_through_a_recorded_open() {
+    let Lent { world, old: session, .. } = Lent::new();
+    let mut custodian = Custodian::new(Duration::ZERO);
+    custodian.change(1, folder(), CustodyChange::Lent { first_open: ID }, Duration::ZERO);
+    let request = Open { access: Access(Access::DELETE), delete_on_close: true, ..inside(open(session)) };
+    custodian.open(world.state.early_grant(&request).unwrap(), 1, Duration::ZERO).unwrap();
+    custodian.record_now(ID);
+    let mark = Command::Operate { session, open: ID, operation: Operation::Dispose { delete: true } };
+    assert_eq!(custodian.answer(&mark, Duration::ZERO), None);
 }
 
 #[test]

@@ -266,6 +266,7 @@ impl World {
     fn answer_or_ask(&mut self, client: usize, command: &Command, early: Option<Outcome>) {
         let server = self.clients[client].server;
         if let Some(outcome) = early {
+            self.note(format_args!("early: {command}: {outcome}"));
             self.check_early(server, command, &outcome);
             if let (Command::Operate { open, operation: Operation::Dispose { delete: true }, .. }, true) = (command, self.firm) {
                 self.mark("marks for deletion recorded");

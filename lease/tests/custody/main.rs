@@ -5,6 +5,8 @@
 //! cargo test -p lease --features mutations --test custody -- --nocapture bug
 //! ```
 
+#![expect(clippy::print_stdout, reason = "a single seed prints its log")]
+
 mod caches;
 mod check;
 mod client;
@@ -59,8 +61,10 @@ fn early_answers_are_those_of_the_log() {
         }
     }
     let (first, mut marks) = (setting("CUSTODY_FIRST_SEED").unwrap_or(0), BTreeMap::<&str, u64>::new());
-    for seed in first..first + setting("CUSTODY_SEEDS").unwrap_or(150) {
-        let met = std::panic::catch_unwind(|| World::new(seed as u64).run()).unwrap_or_else(|_| panic!("found by seed {seed}"));
+    let seeds = setting("CUSTODY_SEEDS").unwrap_or(150);
+    for seed in first..first + seeds {
+        let run = || World::new(seed as u64, seeds == 1).run();
+        let met = std::panic::catch_unwind(run).unwrap_or_else(|_| panic!("found by seed {seed}"));
         for (mark, times) in met {
             *marks.entry(mark).or_default() += times;
         }

@@ -50,6 +50,7 @@ pub(crate) struct World {
     pub(crate) disk: BTreeMap<FileId, FileId>,
     pub(crate) checker: Checker,
     marks: BTreeMap<&'static str, u64>,
+    prints_entries: bool,
 }
 
 pub(crate) fn key(file: FileId) -> FileKey {
@@ -57,7 +58,7 @@ pub(crate) fn key(file: FileId) -> FileKey {
 }
 
 impl World {
-    pub(crate) fn new(seed: u64) -> World {
+    pub(crate) fn new(seed: u64, prints_entries: bool) -> World {
         let mut dice = Rng::new(seed);
         World {
             faulty: dice.percent(80),
@@ -79,11 +80,18 @@ impl World {
             disk: BTreeMap::new(),
             checker: Checker::default(),
             marks: BTreeMap::new(),
+            prints_entries,
         }
     }
 
     pub(crate) fn mark(&mut self, mark: &'static str) {
         *self.marks.entry(mark).or_default() += 1;
+    }
+
+    pub(crate) fn note(&self, text: impl std::fmt::Display) {
+        if self.prints_entries {
+            println!("{:>6} {text}", self.now);
+        }
     }
 
     pub(crate) fn clock(&self) -> Duration {
@@ -177,6 +185,13 @@ impl World {
         let effects = table.apply_action(&entry);
         drop(table.take_touched());
         self.index += 1;
+        match request {
+            Some(request) => self.note(format_args!("{}: {}", request.id, entry.action)),
+            None => self.note(&entry.action),
+        }
+        for effect in &effects {
+            self.note(format_args!("    {effect}"));
+        }
         self.check_entry(&entry, &effects);
         for effect in effects {
             let server = self.servers.iter_mut().find(|server| server.life == effect.server()).expect("a life that was begun");

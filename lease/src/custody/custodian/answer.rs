@@ -213,7 +213,9 @@ impl Custodian {
                 early.deleting = *delete;
                 true
             }
-            Operation::Dispose { delete: true } if early.grant.is_firm => early.deletes(),
+            // A second mark changes nothing. A first one does, even with delete-on-close: it
+            // refuses other opens.
+            Operation::Dispose { delete: true } if early.grant.is_firm => early.deleting,
             Operation::Rename { name, parent, replaces } if unsent => self.rename(id, name, (*parent, *replaces), now),
             Operation::Link { parent } => {
                 self.private.remove(file.file);

@@ -133,7 +133,10 @@ impl Custodian {
 
     pub(super) fn return_if_recorded(&mut self, folder: Folder) {
         let recorded = || self.opens_about(Subject::Folder(folder)).next().is_none() || Mutation::ReturnsBeforeRecording.is_on();
-        if matches!(self.folders.get(&folder), Some(Borrowed::Recalled)) && recorded() {
+        // If the return overtook a request to borrow the folder, the table would lend it again,
+        // and the server could miss that.
+        let is_borrowing = || self.requests.has_pending_borrow(folder);
+        if matches!(self.folders.get(&folder), Some(Borrowed::Recalled)) && recorded() && !is_borrowing() {
             self.folders.insert(folder, Borrowed::Returning);
             self.unreported.is_due = true;
             self.unconfirmed.make_due(folder);

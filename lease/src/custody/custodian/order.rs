@@ -116,6 +116,10 @@ impl Requests {
         (fresh || Mutation::TrustsOldTable.is_on()) && !subjects.iter().any(pending)
     }
 
+    pub(super) fn has_pending_borrow(&self, folder: Folder) -> bool {
+        self.pending.values().any(|pending| matches!(pending, Pending::Borrow(wanted) if *wanted == folder))
+    }
+
     pub(super) fn note_answered(&mut self, subjects: Vec<Subject>, index: u64) {
         let index = self.answered.back().map_or(index, |(last, _)| index.max(*last));
         self.answered.extend(subjects.into_iter().map(|subject| (index, subject)));
@@ -215,7 +219,8 @@ impl Custodian {
         match self.requests.pending.remove(&sequence) {
             // The server has missed that the folder was lent, and so has no ids for it.
             Some(Pending::Borrow(folder)) if answer.is_ok() && !self.folders.contains_key(&folder) => self.give_back(folder),
-            Some(Pending::Borrow(_)) | None => {}
+            Some(Pending::Borrow(folder)) => self.return_if_recorded(folder),
+            None => {}
             Some(Pending::Return(folder)) => drop(self.folders.remove(&folder)),
             Some(Pending::Early(open)) => self.recorded(open, index, answer),
             Some(Pending::Other(subjects)) => {
