@@ -16,11 +16,14 @@ use crate::levels::STRANDED_OPENS_SINCE;
 use crate::limits::RECONNECT_AWAITED;
 use crate::mutation::FailoverMutation;
 use crate::outcome::Rejection;
-use crate::state::{File, Handle, Hold, HoldId, LeaseId, OpenRecord, Standing, StrandedStage, Waiting};
+use crate::state::{File, Handle, Hold, HoldId, Keyed, LeaseId, OpenRecord, Standing, StrandedStage, Waiting};
 use crate::time::LogTime;
 
 /// The shortest time to a deadline. The next entry then acts on it.
 const AT_ONCE: Duration = Duration::from_millis(1);
+/// The table asks about so many opens ahead of need. Linux has to answer for all of them within
+/// [`RECONNECT_AWAITED`].
+const OPENS_ASKED_AHEAD_MAX: usize = 32;
 
 /// A stranded open that is in the way of a request, and that no break can remove.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,6 +59,16 @@ impl File {
     fn can_ask_about(&self, open: OpenId) -> bool {
         let keeps_locks = self.has_locks_of(open) && !FailoverMutation::LockGivesWay.is_on();
         self.stranded(open).is_some_and(|stranded| stranded.is_back) && !keeps_locks
+    }
+
+    /// The lease of a stranded open that Linux may have forgotten. None if Linux has answered for
+    /// the open before, or will reconnect it anyway.
+    fn lease_to_probe_ahead(&self, open: &OpenRecord) -> Option<LeaseId> {
+        let Some(HoldId::Lease(lease)) = open.hold() else { return None };
+        let stranded = self.stranded(open.id)?;
+        let is_unasked = stranded.stage == StrandedStage::Protected && stranded.answered_up_to == 0;
+        let is_lazy = self.handle(open.id)?.is_reconnected_lazily();
+        (is_unasked && is_lazy && self.can_ask_about(open.id)).then_some(lease)
     }
 
     pub(super) fn has_waiting_locks(&self) -> bool {
@@ -173,7 +186,20 @@ impl Step<'_> {
             self.set_stage(file, open, StrandedStage::Asked);
             if is_of_linux && let Some(HoldId::Lease(lease)) = hold {
                 self.probe(file, lease);
+                self.ask_about_newest_opens(lease.client);
             }
+        }
+    }
+
+    /// Asks Linux about its newest stranded opens, although no request waits for them yet. A
+    /// failover makes Linux forget all files that its programs have just closed. If the table
+    /// asked about one after the other, their waiting times would add up.
+    fn ask_about_newest_opens(&mut self, client: ClientGuid) {
+        let newest = self.state.adrift_of(client).rev().take(OPENS_ASKED_AHEAD_MAX);
+        let unasked = newest.filter_map(|(file, open)| Some((file.key().clone(), open.id, file.lease_to_probe_ahead(open)?)));
+        for (file, open, lease) in unasked.collect::<Vec<_>>() {
+            self.set_stage(&file, open, StrandedStage::Asked);
+            self.probe(&file, lease);
         }
     }
 

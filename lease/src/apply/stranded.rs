@@ -33,7 +33,15 @@ impl State {
         let server = self.route(client).and_then(|route| self.server(route.server));
         let has_just_renewed =
             |server: &Server| server.until.is_some_and(|until| until.after(SERVER_CHECKED_EVERY) >= deadline.after(server.ttl));
-        server.is_none_or(has_just_renewed) || file.parked().iter().any(|parked| parked.client == Some(client))
+        server.is_none_or(has_just_renewed) || self.has_request_waiting_for(file, client)
+    }
+
+    /// True if a request of this client waits for the file. A rename that replaces the file is
+    /// parked on another one.
+    fn has_request_waiting_for(&self, file: &File, client: ClientGuid) -> bool {
+        let other_lines = self.index().waiting_behind(file.key()).filter_map(|line| self.file(line));
+        let elsewhere = other_lines.flat_map(File::parked).filter(|parked| parked.behind == Some(file.key().behind()));
+        file.parked().iter().chain(elsewhere).any(|parked| parked.client == Some(client))
     }
 
     /// How the sessions of a server end if the cluster or the client gives that server up.

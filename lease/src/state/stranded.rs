@@ -118,7 +118,7 @@ impl State {
     }
 
     /// The opens of a client that have no session.
-    pub(crate) fn adrift_of(&self, client: ClientGuid) -> impl Iterator<Item = (&File, &OpenRecord)> {
+    pub(crate) fn adrift_of(&self, client: ClientGuid) -> impl DoubleEndedIterator<Item = (&File, &OpenRecord)> {
         let opens = self.index().adrift_of_client.range((client, OpenId::new(0))..=(client, OpenId::new(u64::MAX)));
         opens.filter_map(|(_, open)| self.adrift_open(*open))
     }

@@ -30,9 +30,7 @@ impl Linux {
         }
         let mut linux = Linux { world, server: 1, connection: 0, session: SessionId::new(0), open: OpenId::new(0) };
         linux.log_on("ann");
-        let request =
-            Open { durable: Some(DurableRequest::V1), options: OPTION_MAY_BE_ABANDONED, ..leased(linux.session, 1, caching) };
-        linux.open = linux.world.open_id(1, request);
+        linux.open = linux.world.open_id(1, durable_open(linux.session, 1, caching));
         linux
     }
 
@@ -115,6 +113,10 @@ impl Linux {
     }
 }
 
+fn durable_open(session: SessionId, key: u128, caching: Caching) -> Open {
+    Open { durable: Some(DurableRequest::V1), options: OPTION_MAY_BE_ABANDONED, ..leased(session, key, caching) }
+}
+
 fn lock(session: SessionId, open: OpenId) -> Command {
     let locks = vec![RangeLock { range: RANGE, exclusive: true }];
     Command::Lock(Lock { session, open, locks, wait: false, sequence: None, allocation: 8 })
@@ -167,6 +169,38 @@ fn a_share_mode_meets_a_stranded_open_only_if_its_client_still_knows_it() {
             assert_eq!(linux.reconnect(), Err(Rejection::FileForcedClosed));
         }
     }
+}
+
+#[test]
+fn the_table_asks_about_all_newest_opens_of_linux_at_once() {
+    let mut linux = Linux::new(Caching::RWH);
+    let (forgotten, known) = (2, 3);
+    for number in [forgotten, known] {
+        let request = Open { file: file(number), ..durable_open(linux.session, number, Caching::RWH) };
+        linux.world.open_id(1, request);
+    }
+    linux.fail_over();
+    let session = linux.world.session(1, 2, 99);
+    linux.world.parks(1, Command::Open(open(session)));
+    linux.world.acknowledge(2, 1, known, Caching::RWH);
+    let moment = Duration::from_millis(250);
+    assert!(matches!(linux.wait(RECONNECT_AWAITED, moment)[..], [Ok(Outcome::Opened { .. })]));
+
+    for (number, expected_answers) in [(forgotten, 1), (known, 0)] {
+        linux.world.parks(1, Command::Open(Open { file: file(number), ..open(session) }));
+        assert_eq!(linux.wait(moment, moment).len(), expected_answers);
+    }
+}
+
+#[test]
+fn a_rename_over_its_own_forgotten_open_waits_for_no_renewal_of_the_server() {
+    let mut linux = Linux::new(Caching::RWH);
+    linux.fail_over();
+    let session = linux.session;
+    let draft = linux.world.open_id(2, Open { file: file(2), ..open(session) });
+    let operation = Operation::Rename { name: "document".into(), parent: None, replaces: Some(file(1).file) };
+    linux.world.parks(2, Command::Operate { session, open: draft, operation });
+    assert_eq!(answers(&linux.world.advance(RECONNECT_AWAITED)), [Ok(Outcome::Clear)]);
 }
 
 #[test]
