@@ -23,6 +23,7 @@ mod expire;
 mod failover;
 mod fence;
 mod firm;
+mod forgotten;
 mod free;
 mod grace;
 mod grant;

@@ -8,7 +8,7 @@ use crate::failover::FailoverCommand;
 use crate::id::{FileKey, OpenId, RequestId, SessionId, ShareId};
 use crate::levels::STRANDED_OPENS_SINCE;
 use crate::outcome::{Outcome, Rejection};
-use crate::state::{Answer, Handle, Keyed, OldHandle, StrandedStage};
+use crate::state::{Answer, File, Handle, Keyed, OldHandle, StrandedStage};
 
 impl Step<'_> {
     pub(super) fn carry_out_failover(&mut self, id: RequestId, command: FailoverCommand) -> Answer {
@@ -32,8 +32,13 @@ impl Step<'_> {
         let client = self.session_of(id, session)?.client;
         self.note_reconnect(client);
         let opens = self.state.awaiting_return(session, share).map(|(file, open)| (file.key().clone(), open.id));
-        for (file, open) in opens.collect::<Vec<(FileKey, OpenId)>>() {
-            self.welcome_back(&file, open);
+        let opens: Vec<(FileKey, OpenId)> = opens.collect();
+        for (file, open) in &opens {
+            self.welcome_back(file, *open);
+        }
+        // The client may have repeated a request before this one, which now waits for one of the opens.
+        if opens.iter().any(|(file, _)| self.state.file(file).is_some_and(File::has_asked_opens)) {
+            self.probe_newest_opens(client);
         }
         Ok(Outcome::Noted)
     }
@@ -49,7 +54,7 @@ impl Step<'_> {
             // The request proves that the client is back, and that it knows the open.
             self.welcome_back(&file, open);
             let ticket = self.state.meta().tickets;
-            self.edit_stranded(&file, open, |stranded| stranded.answered_up_to = ticket);
+            self.edit_stranded(&file, open, |stranded| stranded.note_answer(ticket));
             self.set_stage(&file, open, StrandedStage::Protected);
             let mut edit = self.state.edit_file(&file);
             edit.set_session(open, Some(session), client);

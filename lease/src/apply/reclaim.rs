@@ -116,8 +116,6 @@ impl Step<'_> {
         let folder = Folder::beside(&open.file, open.parent.filter(|_| is_genuine).ok_or(Rejection::NoSuchDurableOpen)?);
         let custody = self.state.custody_record(folder).and_then(|custody| custody.with_recorded(id));
         let custody = custody.ok_or(Rejection::NoSuchDurableOpen)?;
-        // A reclaim can wait for seconds, and the client's other reconnects wait behind it.
-        self.note_reconnect(client);
         if !custody.is_in(FirmStage::Ended) {
             // The server may yet record the open, or write through it.
             self.recall_folder(folder);

@@ -134,8 +134,8 @@ impl Step<'_> {
         let (file, open) = match self.state.reconnectable(client, asked) {
             Ok(found) => found,
             Err(rejection) => {
-                // A client asks only once for an open that does not exist, and goes on to its next
-                // open. Linux repeats a reconnect after other refusals, which must not delay rivals.
+                // After "not found" a client goes on to its next open, so that counts as progress.
+                // Other refusals do not count, because Linux repeats the reconnect after them.
                 if rejection == Rejection::NoSuchDurableOpen {
                     self.note_reconnect(client);
                 }

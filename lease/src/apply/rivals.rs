@@ -11,19 +11,16 @@ use super::Step;
 use super::breaks::hold_of;
 use crate::command::{Access, Operation};
 use crate::effect::{Break, Effect};
-use crate::id::{ClientGuid, FileKey, Generation, OpenId};
+use crate::id::{FileKey, Generation, OpenId};
 use crate::levels::STRANDED_OPENS_SINCE;
 use crate::limits::RECONNECT_AWAITED;
 use crate::mutation::FailoverMutation;
 use crate::outcome::Rejection;
-use crate::state::{File, Handle, Hold, HoldId, Keyed, LeaseId, OpenRecord, Standing, StrandedStage, Waiting};
+use crate::state::{File, Handle, Hold, HoldId, LeaseId, OpenRecord, Standing, StrandedStage, Waiting};
 use crate::time::LogTime;
 
 /// The shortest time to a deadline. The next entry then acts on it.
 const AT_ONCE: Duration = Duration::from_millis(1);
-/// The table asks about so many opens ahead of need. Linux has to answer for all of them within
-/// [`RECONNECT_AWAITED`].
-const OPENS_ASKED_AHEAD_MAX: usize = 32;
 
 /// A stranded open that is in the way of a request, and that no break can remove.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,19 +53,9 @@ impl File {
     }
 
     /// True if the table can learn within a moment whether the client knows this stranded open.
-    fn can_ask_about(&self, open: OpenId) -> bool {
+    pub(super) fn can_ask_about(&self, open: OpenId) -> bool {
         let keeps_locks = self.has_locks_of(open) && !FailoverMutation::LockGivesWay.is_on();
         self.stranded(open).is_some_and(|stranded| stranded.is_back) && !keeps_locks
-    }
-
-    /// The lease of a stranded open that Linux may have forgotten. None if Linux has answered for
-    /// the open before, or will reconnect it anyway.
-    fn lease_to_probe_ahead(&self, open: &OpenRecord) -> Option<LeaseId> {
-        let Some(HoldId::Lease(lease)) = open.hold() else { return None };
-        let stranded = self.stranded(open.id)?;
-        let is_unasked = stranded.stage == StrandedStage::Protected && stranded.answered_up_to == 0;
-        let is_lazy = self.handle(open.id)?.is_reconnected_lazily();
-        (is_unasked && is_lazy && self.can_ask_about(open.id)).then_some(lease)
     }
 
     pub(super) fn has_waiting_locks(&self) -> bool {
@@ -186,46 +173,18 @@ impl Step<'_> {
             self.set_stage(file, open, StrandedStage::Asked);
             if is_of_linux && let Some(HoldId::Lease(lease)) = hold {
                 self.probe(file, lease);
-                self.ask_about_newest_opens(lease.client);
             }
         }
     }
 
-    /// Asks Linux about its newest stranded opens, although no request waits for them yet. A
-    /// failover makes Linux forget all files that its programs have just closed. If the table
-    /// asked about one after the other, their waiting times would add up.
-    fn ask_about_newest_opens(&mut self, client: ClientGuid) {
-        let newest = self.state.adrift_of(client).rev().take(OPENS_ASKED_AHEAD_MAX);
-        let unasked = newest.filter_map(|(file, open)| Some((file.key().clone(), open.id, file.lease_to_probe_ahead(open)?)));
-        for (file, open, lease) in unasked.collect::<Vec<_>>() {
-            self.set_stage(&file, open, StrandedStage::Asked);
-            self.probe(&file, lease);
-        }
-    }
-
-    /// Keeps a client from waiting for its own forgotten opens of a file. A client other than Linux
-    /// asks for all its opens right after its return.
-    pub(super) fn hurry_own_opens(&mut self, file: &FileKey, client: ClientGuid) {
-        let Some(record) = self.state.file(file).filter(|record| record.has_asked_opens()) else { return };
-        let is_own = |open: &OpenId| {
-            record.stranded(*open).is_some_and(|stranded| stranded.stage == StrandedStage::Asked)
-                && record.open(*open).is_some_and(|known| known.client == client)
-                && record.handle(*open).is_some_and(|handle| !handle.is_of_linux())
-        };
-        let until = self.state.reconnected_at(client).after(RECONNECT_AWAITED);
-        for open in record.stranded_opens().filter(is_own).collect::<Vec<_>>() {
-            self.bring_deadline_forward(file, open, until);
-        }
-    }
-
-    fn bring_deadline_forward(&mut self, file: &FileKey, open: OpenId, to: LogTime) {
+    pub(super) fn bring_deadline_forward(&mut self, file: &FileKey, open: OpenId, to: LogTime) {
         let to = to.max(self.state.now().after(AT_ONCE));
         self.state.edit_file(file).edit_handle(open, |handle| handle.until = handle.until.map(|until| until.min(to)));
     }
 
     /// Sends a break that takes nothing, unless a real one runs. Linux acknowledges it if any
     /// program has the file open.
-    fn probe(&mut self, file: &FileKey, lease: LeaseId) {
+    pub(super) fn probe(&mut self, file: &FileKey, lease: LeaseId) {
         let id = HoldId::Lease(lease);
         let Some(record) = self.state.file(file) else { return };
         let Some(to) = self.state.route_of(record, id) else { return };
@@ -290,7 +249,7 @@ impl Step<'_> {
         let opens = self.state.file(file).map(|record| record.stranded_under(hold)).unwrap_or_default();
         let ticket = self.state.meta().tickets;
         for open in &opens {
-            self.edit_stranded(file, *open, |stranded| stranded.answered_up_to = ticket);
+            self.edit_stranded(file, *open, |stranded| stranded.note_answer(ticket));
             self.protect(file, *open);
         }
         !opens.is_empty()

@@ -14,7 +14,7 @@ use crate::levels::STRANDED_OPENS_SINCE;
 use crate::limits::{ABSENT_LINUX_AWAITED, LOST_OPENS_KEPT, RECONNECT_AWAITED};
 use crate::mutation::FailoverMutation;
 use crate::state::{
-    Client, File, Handle, Hold, HoldId, Keyed, LostOpens, News, OpenRecord, Scope, Server, Session, State, Stranded, StrandedStage,
+    Client, File, Handle, Hold, HoldId, Keyed, LostOpens, News, OpenRecord, Scope, Session, State, Stranded, StrandedStage,
     Survival,
 };
 use crate::time::LogTime;
@@ -24,23 +24,26 @@ use crate::vocabulary::Features;
 const RECONNECTS_NOTED_EVERY: Duration = Duration::from_millis(250);
 /// How often the table checks whether the server of a silent client still lives.
 const SERVER_CHECKED_EVERY: Duration = Duration::from_millis(250);
+/// A client that waits for its own open does not also wait for its server's next renewal, which
+/// comes once a second. A renewal of this age is still later than the question to the client.
+const RENEWAL_AGE_MAX_FOR_OWN_REQUEST: Duration = Duration::from_millis(1250);
 
 impl State {
-    /// True if the client's server was alive at this `deadline`, so that the silence is the
-    /// client's own. A request of that client that waits for the file proves the same, without a
-    /// renewal.
+    /// True if the client's server has renewed its registration shortly before this `deadline` or
+    /// later, so that the silence is the client's own.
     fn has_reached_client(&self, file: &File, client: ClientGuid, deadline: LogTime) -> bool {
-        let server = self.route(client).and_then(|route| self.server(route.server));
-        let has_just_renewed =
-            |server: &Server| server.until.is_some_and(|until| until.after(SERVER_CHECKED_EVERY) >= deadline.after(server.ttl));
-        server.is_none_or(has_just_renewed) || self.has_request_waiting_for(file, client)
+        let Some(server) = self.route(client).and_then(|route| self.server(route.server)) else { return true };
+        let has_renewed_within = |time: Duration| server.until.is_some_and(|until| until.after(time) >= deadline.after(server.ttl));
+        has_renewed_within(SERVER_CHECKED_EVERY)
+            || has_renewed_within(RENEWAL_AGE_MAX_FOR_OWN_REQUEST) && self.has_request_waiting_for(file, client)
     }
 
-    /// True if a request of this client waits for the file. A rename that replaces the file is
-    /// parked on another one.
+    /// True if a request of this client waits for the file. A rename that would replace the file
+    /// is parked on its source file.
     fn has_request_waiting_for(&self, file: &File, client: ClientGuid) -> bool {
-        let other_lines = self.index().waiting_behind(file.key()).filter_map(|line| self.file(line));
-        let elsewhere = other_lines.flat_map(File::parked).filter(|parked| parked.behind == Some(file.key().behind()));
+        let other_files: BTreeSet<&FileKey> = self.index().waiting_behind(file.key()).collect();
+        let elsewhere = other_files.into_iter().filter_map(|other| self.file(other)).flat_map(File::parked);
+        let elsewhere = elsewhere.filter(|parked| parked.behind == Some(file.key().behind()));
         file.parked().iter().chain(elsewhere).any(|parked| parked.client == Some(client))
     }
 
@@ -90,7 +93,7 @@ impl File {
 impl Step<'_> {
     /// Strands an open that has just lost its session.
     pub(super) fn strand(&mut self, file: &FileKey, open: OpenId) {
-        self.begin_stage(file, open, Stranded { stage: StrandedStage::Protected, is_back: false, answered_up_to: 0 });
+        self.begin_stage(file, open, Stranded::away(StrandedStage::Protected));
     }
 
     /// Puts a stranded open into a stage, and gives it the whole time of that stage.
@@ -165,7 +168,7 @@ impl Step<'_> {
     /// would have closed the open, so it stays in no other client's way.
     pub(super) fn mark_client_away(&mut self, file: &FileKey, open: OpenId, loss: Loss) {
         let Some(before) = self.state.file(file).and_then(|record| record.stranded(open)) else { return };
-        self.edit_stranded(file, open, |stranded| stranded.is_back = false);
+        self.edit_stranded(file, open, |stranded| *stranded = Stranded::away(stranded.stage));
         if before.stage.gives_way() {
             self.set_stage(file, open, before.stage);
         } else if loss == Loss::Server {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::{Client, File, Handle, HoldId, Keyed, Locks, OpenRecord, State};
 use crate::id::{ClientGuid, CreateGuid, FileKey, OpenId, ServerId, SessionId, ShareId};
 use crate::range::LockOwner;
+use crate::time::LogTime;
 
 /// The state of a stranded open. `Handle::until` has the end of its stage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,6 +17,9 @@ pub(crate) struct Stranded {
     /// The table's last ticket when the client last answered a break of the open's lease. That
     /// answer counts for the parked requests up to this ticket.
     pub(crate) answered_up_to: u64,
+    /// When the table probed the open without a request that needed it. None once the client has
+    /// answered or left.
+    pub(crate) probed_at: Option<LogTime>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,6 +37,17 @@ pub(crate) enum StrandedStage {
 }
 
 impl Stranded {
+    /// The state of an open whose client has just left.
+    pub(crate) fn away(stage: StrandedStage) -> Stranded {
+        Stranded { stage, is_back: false, answered_up_to: 0, probed_at: None }
+    }
+
+    /// The client has shown that it knows the open. `ticket` is the table's last one.
+    pub(crate) fn note_answer(&mut self, ticket: u64) {
+        self.answered_up_to = ticket;
+        self.probed_at = None;
+    }
+
     /// The open with its rights again, unless it is lost.
     pub(crate) fn protected(self) -> Stranded {
         if self.stage == StrandedStage::Lost { self } else { Stranded { stage: StrandedStage::Protected, ..self } }

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use super::intents::answers;
+use super::snapshot::records;
 use super::world::{World, client, file, leased, open};
 use crate::limits::{LOST_OPENS_KEPT, RECONNECT_AWAITED};
 use crate::{
     Action, ByteRange, Caching, Command, ConnectionId, DurableRequest, Effect, FailoverCommand, Lock, OPTION_MAY_BE_ABANDONED,
     OldHandle, Open, OpenId, Operation, Outcome, RangeLock, Reconnect, Rejection, STRANDED_OPENS_SINCE, SessionId, Share, ShareId,
-    Unlock,
+    State, Unlock,
 };
 
 const RANGE: ByteRange = ByteRange::new(0, 8);
@@ -172,39 +173,46 @@ fn a_share_mode_meets_a_stranded_open_only_if_its_client_still_knows_it() {
 }
 
 #[test]
-fn the_table_asks_about_all_newest_opens_of_linux_at_once() {
+fn linux_waits_only_once_for_its_own_forgotten_opens() {
     let mut linux = Linux::new(Caching::RWH);
-    let (forgotten, known) = (2, 3);
-    for number in [forgotten, known] {
+    let (forgotten, known, wanted_by_rival) = (2, 3, 4);
+    for number in [forgotten, known, wanted_by_rival] {
         let request = Open { file: file(number), ..durable_open(linux.session, number, Caching::RWH) };
         linux.world.open_id(1, request);
     }
     linux.fail_over();
-    let session = linux.world.session(1, 2, 99);
-    linux.world.parks(1, Command::Open(open(session)));
+    let (own, rival) = (linux.session, linux.world.session(2, 2, 99));
+    linux.world.parks(2, Command::Open(open(own)));
     linux.world.acknowledge(2, 1, known, Caching::RWH);
     let moment = Duration::from_millis(250);
     assert!(matches!(linux.wait(RECONNECT_AWAITED, moment)[..], [Ok(Outcome::Opened { .. })]));
+    linux.world.state = State::restore(records(&linux.world.state)).unwrap();
 
-    for (number, expected_answers) in [(forgotten, 1), (known, 0)] {
-        linux.world.parks(1, Command::Open(Open { file: file(number), ..open(session) }));
-        assert_eq!(linux.wait(moment, moment).len(), expected_answers);
+    for (session, number, expected_answers) in [(own, forgotten, 1), (own, known, 0), (rival, wanted_by_rival, 0)] {
+        linux.world.parks(2, Command::Open(Open { file: file(number), ..open(session) }));
+        assert_eq!(linux.wait(moment, moment).len(), expected_answers, "file {number}");
     }
 }
 
 #[test]
-fn a_rename_over_its_own_forgotten_open_waits_for_no_renewal_of_the_server() {
-    let mut linux = Linux::new(Caching::RWH);
-    linux.fail_over();
-    let session = linux.session;
-    let draft = linux.world.open_id(2, Open { file: file(2), ..open(session) });
-    let operation = Operation::Rename { name: "document".into(), parent: None, replaces: Some(file(1).file) };
-    linux.world.parks(2, Command::Operate { session, open: draft, operation });
-    assert_eq!(answers(&linux.world.advance(RECONNECT_AWAITED)), [Ok(Outcome::Clear)]);
+fn a_rename_over_its_own_forgotten_open_needs_one_renewal_of_the_server() {
+    for is_alive in [true, false] {
+        let mut linux = Linux::new(Caching::RWH);
+        linux.fail_over();
+        let session = linux.session;
+        let draft = linux.world.open_id(2, Open { file: file(2), ..open(session) });
+        let operation = Operation::Rename { name: "document".into(), parent: None, replaces: Some(file(1).file) };
+        linux.world.parks(2, Command::Operate { session, open: draft, operation });
+        linux.world.advance(RECONNECT_AWAITED / 2);
+        if is_alive {
+            linux.world.ask(2, Command::RenewServer);
+        }
+        assert_eq!(answers(&linux.world.advance(RECONNECT_AWAITED / 2)).len(), usize::from(is_alive));
+    }
 }
 
 #[test]
-fn a_client_is_not_silent_while_it_asks_for_opens_that_do_not_exist() {
+fn a_reconnect_of_an_unknown_open_restarts_the_wait() {
     let mut linux = Linux::new(Caching::RWH);
     linux.fail_over();
     let session = linux.world.session(1, 2, 99);

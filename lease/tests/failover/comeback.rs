@@ -108,7 +108,10 @@ impl World {
             loop {
                 match self.call(self.server_of(client), reclaim.clone()) {
                     // The cluster has not noticed the death of the open's last server yet.
-                    Err(Rejection::FileNotAvailable) => self.await_servers(),
+                    Err(Rejection::FileNotAvailable) => {
+                        self.vouch_for(client);
+                        self.await_servers();
+                    }
                     Ok(_) => break self.mark("reclaims"),
                     Err(_) => break,
                 }
@@ -125,6 +128,14 @@ impl World {
         handle.orphaned_at = None;
         self.set_caching(client, file, lease.map_or(Caching::None, |grant| grant.state));
         true
+    }
+
+    /// A server tells the table that its client is not silent, but waits for a reconnect.
+    fn vouch_for(&mut self, client: usize) {
+        let (session, share) = (self.clients[client].session(), self.clients[client].share());
+        if self.state.awaits_sign_from(session) {
+            self.call(self.server_of(client), Action::Failover(FailoverCommand::Return { session, share })).unwrap();
+        }
     }
 
     fn ask_back(&mut self, client: usize, handle: &Handle) -> Answer {
@@ -233,10 +244,6 @@ impl World {
         while let Some(sent) = self.breaks.pop_front() {
             let client = self.clients.iter().position(|client| client.guid == sent.client).unwrap();
             let file = (0..FILES).find(|file| file_key(*file) == sent.file).unwrap();
-            if self.opening == Some((client, file)) {
-                self.breaks_for_opening.push_back(sent);
-                continue;
-            }
             let hearer = &self.clients[client];
             let is_connected = hearer.link.is_some_and(|link| link.connection == sent.to.connection);
             let Some(handle) =

@@ -17,17 +17,15 @@ impl World {
         let Some(client) = self.rng.pick(&connected) else { return self.step(1000) };
         let file = usize::try_from(self.rng.below(FILES as u64)).unwrap();
         if !self.clients[client].handles.contains_key(&file) {
-            self.opening = Some((client, file));
             self.open(client, file);
-            self.opening = None;
-            self.breaks.append(&mut self.breaks_for_opening);
+            self.breaks.append(&mut self.deferred_breaks);
             return self.deliver_breaks();
         }
         if !self.clients[client].is_linux() && !self.reconnect(client, file) {
             return;
         }
-        // A break can follow the answer to the reconnect. No writer waits for a break of cached
-        // reads, so the model has to deliver each break before a program goes on.
+        // The table may send a break right after it answers the reconnect. The model delivers it at
+        // once. A real client can read old data in between (docs/stranded.md).
         self.deliver_breaks();
         match self.rng.below(10) {
             0..=2 => self.close(client, file),

@@ -35,10 +35,8 @@ pub(crate) struct World {
     pub(crate) versions: [u64; FILES],
     /// The breaks that are on their way to clients.
     pub(crate) breaks: VecDeque<Break>,
-    /// The client and the file of the open that is under way.
-    pub(crate) opening: Option<(usize, usize)>,
-    /// A client keeps the breaks of a file that it is opening, and acts on them once it has the open.
-    pub(crate) breaks_for_opening: VecDeque<Break>,
+    /// The breaks that follow the answer to an open. They wait until the program has that open.
+    pub(crate) deferred_breaks: VecDeque<Break>,
     answers: BTreeMap<RequestId, Answer>,
     marks: BTreeMap<&'static str, u64>,
     prints_entries: bool,
@@ -65,8 +63,7 @@ impl World {
             clients,
             versions: [0; FILES],
             breaks: VecDeque::new(),
-            opening: None,
-            breaks_for_opening: VecDeque::new(),
+            deferred_breaks: VecDeque::new(),
             answers: BTreeMap::new(),
             marks: BTreeMap::new(),
             prints_entries,
@@ -158,6 +155,7 @@ impl World {
     /// Lets a moment pass in which only the servers act.
     pub(crate) fn await_servers(&mut self) {
         self.now += STEP;
+        self.order(Command::Tick);
         (0..SERVERS).for_each(|server| self.tend_server(server, false));
     }
 
@@ -197,7 +195,9 @@ impl World {
                 _ if !is_heard => {}
                 Effect::Break(sent) => {
                     notice = sent.notice;
-                    self.breaks.push_back(sent);
+                    let follows_open = self.answers.values().any(|answer| matches!(answer, Ok(Outcome::Opened { .. })));
+                    let queue = if follows_open { &mut self.deferred_breaks } else { &mut self.breaks };
+                    queue.push_back(sent);
                 }
                 Effect::Custody { change: CustodyChange::Lent { first_open }, .. } => {
                     server.next_early_id = server.next_early_id.max(Some(first_open));

@@ -41,7 +41,10 @@ impl Share {
             (reconnected, _) => return reconnected,
         };
         let is_of_linux = repeated.options.contains(OF_LINUX);
-        let reconnected = match self.reclaim(caller, id, seal, repeated).await {
+        let service = Arc::clone(&caller.service);
+        let session = caller.session;
+        let reclaim = Box::pin(self.reclaim(caller, id, seal, repeated));
+        let reconnected = match service.vouch_during(session, self.config().share, reclaim).await {
             // The old node may have recorded the open meanwhile, so a refusal is not final.
             Ok(())
             | Err(

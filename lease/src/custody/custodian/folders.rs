@@ -133,8 +133,8 @@ impl Custodian {
 
     pub(super) fn return_if_recorded(&mut self, folder: Folder) {
         let recorded = || self.opens_about(Subject::Folder(folder)).next().is_none() || Mutation::ReturnsBeforeRecording.is_on();
-        // If the return overtook a request to borrow the folder, the table would lend it again,
-        // and the server could miss that.
+        // The return waits for the answer to any borrow. If the table applied the borrow after the
+        // return, the folder could stay lent without this server knowing.
         let is_borrowing = || self.requests.has_pending_borrow(folder);
         if matches!(self.folders.get(&folder), Some(Borrowed::Recalled)) && recorded() && !is_borrowing() {
             self.folders.insert(folder, Borrowed::Returning);

@@ -34,6 +34,8 @@ pub(super) enum Subject {
 pub(super) struct Requests {
     pending: BTreeMap<Sequence, Pending>,
     about: BTreeSet<(Subject, Sequence)>,
+    /// The pending requests to borrow a folder.
+    borrows: BTreeSet<(Folder, Sequence)>,
     held: Vec<Sequence>,
     /// The subjects of the last answers with their log indexes, ascending.
     answered: VecDeque<(u64, Subject)>,
@@ -117,7 +119,22 @@ impl Requests {
     }
 
     pub(super) fn has_pending_borrow(&self, folder: Folder) -> bool {
-        self.pending.values().any(|pending| matches!(pending, Pending::Borrow(wanted) if *wanted == folder))
+        self.borrows.range((folder, Sequence::new(0))..).next().is_some_and(|(first, _)| *first == folder)
+    }
+
+    fn insert(&mut self, sequence: Sequence, request: Pending) {
+        if let Pending::Borrow(folder) = request {
+            self.borrows.insert((folder, sequence));
+        }
+        self.pending.insert(sequence, request);
+    }
+
+    fn remove(&mut self, sequence: Sequence) -> Option<Pending> {
+        let request = self.pending.remove(&sequence)?;
+        if let Pending::Borrow(folder) = request {
+            self.borrows.remove(&(folder, sequence));
+        }
+        Some(request)
     }
 
     pub(super) fn note_answered(&mut self, subjects: Vec<Subject>, index: u64) {
@@ -132,7 +149,7 @@ impl Custodian {
     /// Notes a request to the log. False if it must not be sent before [`CustodyAction::Release`].
     pub fn admit(&mut self, sequence: Sequence, command: &Command) -> bool {
         if let Some(own) = self.as_own(command) {
-            self.requests.pending.insert(sequence, own);
+            self.requests.insert(sequence, own);
             return true;
         }
         self.admit_about(sequence, subjects_of(command))
@@ -163,7 +180,7 @@ impl Custodian {
         match command {
             EarlyCommand::Borrow { folder, .. } | EarlyCommand::BorrowForClient { folder, .. } => {
                 self.borrows_firmly = true;
-                self.requests.pending.insert(sequence, Pending::Borrow(*folder));
+                self.requests.insert(sequence, Pending::Borrow(*folder));
                 true
             }
             EarlyCommand::Report(_) => true,
@@ -194,7 +211,7 @@ impl Custodian {
                 self.private.remove(*file);
             }
         }
-        self.requests.pending.insert(sequence, Pending::Other(subjects));
+        self.requests.insert(sequence, Pending::Other(subjects));
         let held = self.has_to_wait(sequence) && !Mutation::OvertakesEarlyAnswers.is_on();
         self.requests.held.extend(held.then_some(sequence));
         !held
@@ -216,7 +233,7 @@ impl Custodian {
     /// A request has its answer, from this log index. It was first sent at `sent`.
     pub fn answered(&mut self, sequence: Sequence, sent: Duration, index: u64, answer: &Result<Outcome, Rejection>) {
         self.heard = self.heard.max(sent);
-        match self.requests.pending.remove(&sequence) {
+        match self.requests.remove(sequence) {
             // The server has missed that the folder was lent, and so has no ids for it.
             Some(Pending::Borrow(folder)) if answer.is_ok() && !self.folders.contains_key(&folder) => self.give_back(folder),
             Some(Pending::Borrow(folder)) => self.return_if_recorded(folder),

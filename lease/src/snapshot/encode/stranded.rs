@@ -5,17 +5,17 @@ use crate::snapshot::wire;
 use crate::state::{LostOpens, Stranded, StrandedStage};
 use crate::time::LogTime;
 
-pub(super) fn stranded(Stranded { stage, is_back, answered_up_to }: Stranded) -> wire::Stranded {
+pub(super) fn stranded(Stranded { stage, is_back, answered_up_to, probed_at }: Stranded) -> wire::Stranded {
     let stage = match stage {
         StrandedStage::Protected => 0,
         StrandedStage::Asked => 1,
         StrandedStage::Yielding => 2,
         StrandedStage::Lost => 3,
     };
-    wire::Stranded { stage, is_back, answered_up_to }
+    wire::Stranded { stage, is_back, answered_up_to, probed_at: probed_at.map(LogTime::as_millis) }
 }
 
-pub(super) fn stranded_from(wire::Stranded { stage, is_back, answered_up_to }: wire::Stranded) -> Option<Stranded> {
+pub(super) fn stranded_from(wire::Stranded { stage, is_back, answered_up_to, probed_at }: wire::Stranded) -> Option<Stranded> {
     let stage = match stage {
         0 => StrandedStage::Protected,
         1 => StrandedStage::Asked,
@@ -23,7 +23,7 @@ pub(super) fn stranded_from(wire::Stranded { stage, is_back, answered_up_to }: w
         3 => StrandedStage::Lost,
         _ => return None,
     };
-    Some(Stranded { stage, is_back, answered_up_to })
+    Some(Stranded { stage, is_back, answered_up_to, probed_at: probed_at.map(LogTime::from_millis) })
 }
 
 pub(super) fn lost_opens(LostOpens { ranges, paths, until }: &LostOpens) -> wire::LostOpens {

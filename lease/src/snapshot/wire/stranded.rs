@@ -11,6 +11,8 @@ pub(in crate::snapshot) struct Stranded {
     pub(in crate::snapshot) is_back: bool,
     #[prost(uint64, tag = "3")]
     pub(in crate::snapshot) answered_up_to: u64,
+    #[prost(uint64, optional, tag = "4")]
+    pub(in crate::snapshot) probed_at: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
