@@ -118,12 +118,16 @@ impl World {
     }
 
     pub(crate) fn step(&mut self, millis: u64) {
+        self.advance_servers(millis);
+        (0..self.clients.len()).for_each(|client| self.tend_client(client));
+        self.deliver_breaks();
+    }
+
+    fn advance_servers(&mut self, millis: u64) {
         let renews = self.now / 1000 != (self.now + millis) / 1000;
         self.now += millis;
         self.order(Command::Tick);
         (0..SERVERS).for_each(|server| self.tend_server(server, renews));
-        (0..self.clients.len()).for_each(|client| self.tend_client(client));
-        self.deliver_breaks();
     }
 
     fn order(&mut self, command: Command) {
@@ -154,9 +158,7 @@ impl World {
 
     /// Lets a moment pass in which only the servers act.
     pub(crate) fn await_servers(&mut self) {
-        self.now += STEP;
-        self.order(Command::Tick);
-        (0..SERVERS).for_each(|server| self.tend_server(server, false));
+        self.advance_servers(STEP);
     }
 
     /// Sends a program's request, and lets the world go on until the table answers it.
