@@ -66,6 +66,8 @@ CACHED_SECONDS = 2
 OWNER_AND_DACL = 5
 # The operations of a second client that could make an operation happen twice.
 RIVALS = {"create": ["create"], "mkdir": ["mkdir"], "symlink": ["symlink"], "link": ["link"], "rename": ["rename", "refill"], "remove": ["remove", "refill"]}
+# The client first makes the entry on which these operations act.
+PREPARED = ("rmdir", "set_attributes")
 
 
 @dataclass(frozen=True)
@@ -186,9 +188,13 @@ class Play:
         self.client.before, self.client.after = self.begin_trace, self.end_trace
         self.rivals_answer: Future[str] | None = None
         self.points: list[str] = []
+        # For an operation of `PREPARED`: the entries right before its request.
+        self.prepared_entries: tuple[str, ...] = ()
         self.injector: Thread | None = None
 
     def begin_trace(self, connection: socket.socket) -> None:
+        if self.row.operation in PREPARED and not self.fault:
+            self.prepared_entries = self.entries()
         disconnect = partial(connection.shutdown, socket.SHUT_RDWR)
         companions = self.sweep.machine_of(VICTIM) if self.fault and self.fault.kind is Kind.POWER else []
         self.sweep.tracer.trace = Trace(self.sweep.running[VICTIM].pid, self.folder, peer_of(connection), self.fault, disconnect, companions)
@@ -216,7 +222,8 @@ class Play:
         trace = self.sweep.tracer.trace = Trace(self.sweep.running[NEXT].pid, folder, "", Fault(Kind.KILL, 0), lambda: None)
 
         def restart_if_killed() -> int | None:
-            if not trace.injector:
+            """Returns the node to go on with, if the next node has died since the last call."""
+            if not trace.injector or self.sweep.running[NEXT].pid != trace.process:
                 return None
             self.client.before, self.client.after = lambda _: None, lambda: None
             self.sweep.running.pop(NEXT).wait(PATIENCE)
@@ -291,15 +298,29 @@ def without_leftover(row: Row, entries: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(entry for entry in entries if not (row.operation == "save_with_acl" and entry.startswith("new ") and "'alice'" not in entry))
 
 
+def entries_after_failure(operation: str, before: tuple[str, ...], finished: tuple[str, ...]) -> list[tuple[str, ...]]:
+    """The states in which a failed operation may leave the folder."""
+    match operation:
+        # No file system can undo a truncation or a write.
+        case "overwrite":
+            return [before, tuple(entry.replace("'first'", "''") for entry in before)]
+        case "set_attributes":
+            return [before, tuple(entry.replace("'new'", "'ne'") for entry in before)]
+        case "write":
+            return [before, finished]
+        # NFS sets the attributes after the creation, when another client may use the entry already.
+        case "mknod":
+            return [before, finished]
+    return [before]
+
+
 def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
     first = Play(sweep, share, row)
     untouched = first.entries()
-    # No file system can undo a truncation.
-    emptied = tuple(entry.replace("'first'", "''") for entry in untouched)
-    after_failure = [untouched, emptied] if row.operation == "overwrite" else [untouched]
     allowed = [first.run(), *([Play(sweep, share, row).run(is_rival_first=True)] if row.rivalry else [])]
     assert allowed[0].answer == "OK", f"the operation fails without a kill: {allowed[0]}"
     assert len(first.points) > 1, f"the tracer has seen no change: {first.points}"
+    after_failure = entries_after_failure(row.operation, first.prepared_entries or untouched, allowed[0].entries)
     if row.stays_away:
         allowed += [Result("none", None, entries) for entries in (untouched, allowed[0].entries)]
     wrong = []
