@@ -82,6 +82,8 @@ pub(crate) struct Connection {
     is_handed_over: AtomicBool,
     /// Whether the client's machine is to be taken for one that acknowledges nothing any more.
     unacknowledged: AtomicBool,
+    /// The breaks of stranded opens that may not have reached the client's machine yet.
+    pub(crate) breaks_in_transit: AtomicU64,
 }
 
 /// What NEGOTIATE came to (MS-SMB2 3.3.1.7).
@@ -150,6 +152,7 @@ impl Connection {
             ended: CancellationToken::new(),
             is_handed_over: AtomicBool::new(false),
             unacknowledged: AtomicBool::new(false),
+            breaks_in_transit: AtomicU64::new(0),
         };
         (connection, queue)
     }

@@ -6,6 +6,7 @@ mod channels;
 mod notices;
 mod opening;
 mod sessions;
+mod vouch;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -93,9 +93,11 @@ impl Service {
         matches!(self.table.call_failover(FailoverCommand::Return { session, share }).await, Ok(_) | Err(CallError::Rejected(_)))
     }
 
-    /// Runs a client's `request` for a kept open. The table waits only a moment for a sign of that
-    /// client, so the service gives one while its own storage delays the request.
-    pub(crate) async fn vouch_during<T>(&self, session: SessionId, share: ShareId, request: impl Future<Output = T>) -> T {
+    /// Awaits a `delay` that keeps a client from answering, such as slow storage during its
+    /// reconnect. The table waits only a moment for a sign of that client, so the service gives
+    /// one meanwhile.
+    #[doc(hidden)]
+    pub async fn vouch_during<T>(&self, session: SessionId, share: ShareId, delay: impl Future<Output = T>) -> T {
         let vouch = async {
             loop {
                 tokio::time::sleep(LOOK_EVERY).await;
@@ -107,7 +109,7 @@ impl Service {
         };
         tokio::select! {
             biased;
-            answer = request => answer,
+            result = delay => result,
             never = vouch => never,
         }
     }

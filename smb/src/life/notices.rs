@@ -177,6 +177,9 @@ impl Life {
         if !self.tell(notice.to.connection, message, acknowledged) {
             let (service, notice) = (Arc::clone(&self.service), notice.clone());
             tokio::spawn(async move { service.report_undeliverable(&notice).await });
+        } else if acknowledged.is_some() && self.service.strands_opens() && !self.knows((notice.client, notice.key)) {
+            // This node has no open under the lease, so the break is for a stranded one.
+            self.vouch_until_delivered(notice.to.connection, notice.client);
         }
     }
 

@@ -1,0 +1,43 @@
+//! Keeps the table from taking a client for silent while a break has not reached its machine
+//! (docs/stranded.md).
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use lease::{ClientGuid, ConnectionId};
+use tokio::time::timeout;
+
+use super::Life;
+use crate::connection::Connection;
+use crate::tcp::UNACKNOWLEDGED_MAX;
+
+impl Life {
+    /// Vouches for a client until its machine has acknowledged the break that was just sent for a
+    /// stranded open. Otherwise a pause of the machine or of its network would cost that open.
+    pub(super) fn vouch_until_delivered(self: &Arc<Self>, home: ConnectionId, client: ClientGuid) {
+        let Some(connection) = self.connections_of(home).into_iter().find(|connection| !connection.has_ended()) else { return };
+        // One task serves all breaks of a connection.
+        if connection.breaks_in_transit.fetch_add(1, Ordering::SeqCst) == 0 {
+            tokio::spawn(Arc::clone(self).vouch_for_all_breaks(connection, client));
+        }
+    }
+
+    async fn vouch_for_all_breaks(self: Arc<Self>, connection: Arc<Connection>, client: ClientGuid) {
+        loop {
+            let breaks = connection.breaks_in_transit.load(Ordering::SeqCst);
+            self.vouch_for_sent_breaks(&connection, client).await;
+            if connection.breaks_in_transit.fetch_sub(breaks, Ordering::SeqCst) == breaks {
+                return;
+            }
+        }
+    }
+
+    async fn vouch_for_sent_breaks(&self, connection: &Connection, client: ClientGuid) {
+        let sessions = self.sessions_of(client);
+        let on_share = sessions.iter().find_map(|session| Some((session.id, session.disk_trees().first()?.1.config().share)));
+        let Some((session, share)) = on_share else { return };
+        // The time is limited, because the queue of a busy connection may never become empty.
+        let delivery = timeout(UNACKNOWLEDGED_MAX, connection.await_delivery());
+        self.service.vouch_during(session, share, delivery).await.ok();
+    }
+}
