@@ -102,13 +102,22 @@ class Client:
         except (OSError, Refused):
             if (node := self.after()) is None:
                 raise
-            self.move_to(node)
+            self.go_on_at(node)
             prepare_repeat()
             return self.exchange(repeat, repeat, prepare_repeat)
         # The node has sent its whole reply, so a kill has come too late to matter.
         if (node := self.after()) is not None:
-            self.move_to(node)
+            self.go_on_at(node)
         return answer
+
+    def go_on_at(self, node: int) -> None:
+        """The sweep may kill this node too, while the client connects."""
+        try:
+            self.move_to(node)
+        except (OSError, Refused):
+            if (other_node := self.after()) is None:
+                raise
+            self.move_to(other_node)
 
     def connection(self) -> socket.socket:
         raise NotImplementedError

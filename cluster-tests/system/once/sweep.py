@@ -230,11 +230,16 @@ class Play:
             self.sweep.settle(NEXT)
             return VICTIM
 
+        def end_second_trace() -> int | None:
+            """The client repeats none of its later requests, so the node has to live through them."""
+            self.sweep.tracer.trace = None
+            return restart_if_killed()
+
         self.sweep.running.pop(VICTIM).wait(PATIENCE)
         self.sweep.start(VICTIM)
         until("the first node is back, or the next one has died", lambda: trace.injector or self.sweep.page(VICTIM, "/readyz/shares"))
         self.client.before = lambda connection: setattr(trace, "connection", peer_of(connection))
-        self.client.after = restart_if_killed
+        self.client.after = end_second_trace
         node = restart_if_killed() or NEXT
         self.let_rival_act(RIVAL_SECONDS)
         return restart_if_killed() or node
@@ -323,6 +328,9 @@ def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
     after_failure = entries_after_failure(row.operation, first.prepared_entries or untouched, allowed[0].entries)
     if row.stays_away:
         allowed += [Result("none", None, entries) for entries in (untouched, allowed[0].entries)]
+    if kind is Kind.TWICE and row == Row(Windows, "symlink"):
+        # The handle of the finished link outlasts only one failover (docs/repeats.md).
+        allowed.append(replace(allowed[0], answer="FILE_CLOSED"))
     wrong = []
     for fault in faults_at(first.points, kind):
         play = Play(sweep, share, row, fault)
