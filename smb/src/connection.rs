@@ -82,7 +82,7 @@ pub(crate) struct Connection {
     is_handed_over: AtomicBool,
     /// Whether the client's machine is to be taken for one that acknowledges nothing any more.
     unacknowledged: AtomicBool,
-    /// The breaks of stranded opens that may not have reached the client's machine yet.
+    /// The breaks that the task in `life::vouch` has yet to see delivered. Zero if no such task runs.
     pub(crate) breaks_in_transit: AtomicU64,
 }
 

@@ -67,7 +67,7 @@ OWNER_AND_DACL = 5
 # The operations of a second client that could make an operation happen twice.
 RIVALS = {"create": ["create"], "mkdir": ["mkdir"], "symlink": ["symlink"], "link": ["link"], "rename": ["rename", "refill"], "remove": ["remove", "refill"]}
 # The client first makes the entry on which these operations act.
-PREPARED = ("rmdir", "set_attributes")
+NEED_AN_ENTRY = ("rmdir", "set_attributes")
 
 
 @dataclass(frozen=True)
@@ -188,12 +188,12 @@ class Play:
         self.client.before, self.client.after = self.begin_trace, self.end_trace
         self.rivals_answer: Future[str] | None = None
         self.points: list[str] = []
-        # For an operation of `PREPARED`: the entries right before its request.
+        # For an operation of `NEED_AN_ENTRY`: the entries right before its request.
         self.prepared_entries: tuple[str, ...] = ()
         self.injector: Thread | None = None
 
     def begin_trace(self, connection: socket.socket) -> None:
-        if self.row.operation in PREPARED and not self.fault:
+        if self.row.operation in NEED_AN_ENTRY and not self.fault:
             self.prepared_entries = self.entries()
         disconnect = partial(connection.shutdown, socket.SHUT_RDWR)
         companions = self.sweep.machine_of(VICTIM) if self.fault and self.fault.kind is Kind.POWER else []

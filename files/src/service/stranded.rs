@@ -93,23 +93,28 @@ impl Service {
         matches!(self.table.call_failover(FailoverCommand::Return { session, share }).await, Ok(_) | Err(CallError::Rejected(_)))
     }
 
-    /// Awaits a `delay` that keeps a client from answering, such as slow storage during its
-    /// reconnect. The table waits only a moment for a sign of that client, so the service gives
-    /// one meanwhile.
+    /// True if the table waits for a sign that the client of this session knows a stranded open.
     #[doc(hidden)]
-    pub async fn vouch_during<T>(&self, session: SessionId, share: ShareId, delay: impl Future<Output = T>) -> T {
+    pub async fn awaits_sign_from(&self, session: SessionId) -> bool {
+        let Some(near) = self.near.as_ref().filter(|_| self.strands_opens()) else { return false };
+        matches!(near.read(move |state| state.awaits_sign_from(session)).await, Some((_, true)))
+    }
+
+    /// Runs `work` that keeps a client from answering, such as its reconnect on slow storage.
+    /// Meanwhile the service tells the table that the client is not silent.
+    #[doc(hidden)]
+    pub async fn vouch_during<T>(&self, session: SessionId, share: ShareId, work: impl Future<Output = T>) -> T {
         let vouch = async {
             loop {
                 tokio::time::sleep(LOOK_EVERY).await;
-                let Some(near) = self.near.as_ref().filter(|_| self.strands_opens()) else { continue };
-                if let Some((_, true)) = near.read(move |state| state.awaits_sign_from(session)).await {
+                if self.awaits_sign_from(session).await {
                     self.send_return(session, share).await;
                 }
             }
         };
         tokio::select! {
             biased;
-            result = delay => result,
+            result = work => result,
             never = vouch => never,
         }
     }

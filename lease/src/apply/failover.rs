@@ -36,7 +36,7 @@ impl Step<'_> {
         for (file, open) in &opens {
             self.welcome_back(file, *open);
         }
-        // The client may have repeated a request before this one, which now waits for one of the opens.
+        // A request may already wait for one of these opens.
         if opens.iter().any(|(file, _)| self.state.file(file).is_some_and(File::has_asked_opens)) {
             self.probe_newest_opens(client);
         }

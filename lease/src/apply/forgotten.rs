@@ -4,21 +4,26 @@
 //! Linux sends no CLOSE for the files that its programs close around a failover. Each of those
 //! opens would delay a later request by [`RECONNECT_AWAITED`]. So the table probes them together.
 
+use std::time::Duration;
+
 use super::Step;
 use crate::id::{ClientGuid, FileKey, OpenId};
 use crate::limits::RECONNECT_AWAITED;
 use crate::state::{File, HoldId, Keyed, LeaseId, OpenRecord, StrandedStage};
 use crate::time::LogTime;
 
-/// The most opens that the table probes at a time. The number is small, because Linux has to
+/// The most opens that the table probes for one request. The number is small, because Linux has to
 /// answer for all of them within [`RECONNECT_AWAITED`].
 const PROBED_TOGETHER_MAX: usize = 32;
-/// The table looks for them among so many of the client's newest opens without a session.
+/// How many of the client's newest opens without a session the table searches for those.
 const SEARCHED_MAX: usize = 1024;
+/// Linux may have stalled during a probe. So it still gets this time to answer the break of a
+/// request that needs the open.
+const LAST_ANSWER_AWAITED: Duration = Duration::from_millis(250);
 
 impl File {
-    /// The lease to probe for a stranded open of Linux. None if Linux has been probed or has
-    /// answered since its return, or if a running break asks it already.
+    /// The lease to probe for a stranded open of Linux. None if the open has locks, or a running
+    /// break, or if Linux is away, or has been probed or has answered since its return.
     fn lease_to_probe(&self, open: &OpenRecord) -> Option<LeaseId> {
         let Some(HoldId::Lease(lease)) = open.hold() else { return None };
         let stranded = self.stranded(open.id).filter(|stranded| stranded.stage == StrandedStage::Protected)?;
@@ -30,9 +35,8 @@ impl File {
 }
 
 impl Step<'_> {
-    /// Keeps a client from waiting for its own forgotten opens of a file. The client's request
-    /// proves that it has not stalled, so its earlier silence counts. That does not hold for the
-    /// request of another client.
+    /// Shortens a client's wait for its own asked opens of a file, and probes its newest ones. The
+    /// client's request shows that it runs now. The request of another client shows no such thing.
     pub(super) fn hurry_own_opens(&mut self, file: &FileKey, client: ClientGuid) {
         let Some(record) = self.state.file(file).filter(|record| record.has_asked_opens()) else { return };
         let is_own_and_asked = |open: &OpenId| {
@@ -41,8 +45,8 @@ impl Step<'_> {
         };
         let own: Vec<OpenId> = record.stranded_opens().filter(is_own_and_asked).collect();
         for open in &own {
-            if let Some(since) = self.silent_since(file, *open, client) {
-                self.bring_deadline_forward(file, *open, since.after(RECONNECT_AWAITED));
+            if let Some(deadline) = self.deadline_for_own_request(file, *open, client) {
+                self.bring_deadline_forward(file, *open, deadline);
             }
         }
         if !own.is_empty() {
@@ -50,19 +54,22 @@ impl Step<'_> {
         }
     }
 
-    /// The time since which a client could have shown that it knows a stranded open.
-    fn silent_since(&self, file: &FileKey, open: OpenId, client: ClientGuid) -> Option<LogTime> {
+    /// The end of the wait for a stranded open, if the client's silence so far counts towards it.
+    fn deadline_for_own_request(&self, file: &FileKey, open: OpenId, client: ClientGuid) -> Option<LogTime> {
         let record = self.state.file(file)?;
-        if record.handle(open)?.is_of_linux() {
-            record.stranded(open)?.probed_at.filter(|_| !record.has_locks_of(open))
-        } else {
+        if !record.handle(open)?.is_of_linux() {
             // Other clients reconnect all their opens right after their return.
-            Some(self.state.reconnected_at(client))
+            return Some(self.state.reconnected_at(client).after(RECONNECT_AWAITED));
         }
+        let probed_at = record.stranded(open)?.probed_at.filter(|_| !record.has_locks_of(open))?;
+        Some(probed_at.after(RECONNECT_AWAITED).max(self.state.now().after(LAST_ANSWER_AWAITED)))
     }
 
     /// Probes the newest stranded opens of Linux. They keep all their rights if it stays silent.
     pub(super) fn probe_newest_opens(&mut self, client: ClientGuid) {
+        if self.state.route(client).is_none() {
+            return;
+        }
         let newest = self.state.adrift_of(client).rev().take(SEARCHED_MAX);
         let unknown = newest.filter_map(|(file, open)| file.lease_to_probe(open).map(|lease| (file.key().clone(), open.id, lease)));
         let now = self.state.now();

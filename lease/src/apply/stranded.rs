@@ -24,8 +24,8 @@ use crate::vocabulary::Features;
 const RECONNECTS_NOTED_EVERY: Duration = Duration::from_millis(250);
 /// How often the table checks whether the server of a silent client still lives.
 const SERVER_CHECKED_EVERY: Duration = Duration::from_millis(250);
-/// A client that waits for its own open does not also wait for its server's next renewal, which
-/// comes once a second. A renewal of this age is still later than the question to the client.
+/// If the client's own request waits, a renewal of its server this long before the deadline is
+/// enough. A server renews once a second, and such a renewal still comes after the break.
 const RENEWAL_AGE_MAX_FOR_OWN_REQUEST: Duration = Duration::from_millis(1250);
 
 impl State {

@@ -17,8 +17,7 @@ pub(crate) struct Stranded {
     /// The table's last ticket when the client last answered a break of the open's lease. That
     /// answer counts for the parked requests up to this ticket.
     pub(crate) answered_up_to: u64,
-    /// When the table probed the open without a request that needed it. None once the client has
-    /// answered or left.
+    /// When the table probed the open in advance. None once the client has answered or left.
     pub(crate) probed_at: Option<LogTime>,
 }
 

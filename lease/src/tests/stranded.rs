@@ -173,7 +173,7 @@ fn a_share_mode_meets_a_stranded_open_only_if_its_client_still_knows_it() {
 }
 
 #[test]
-fn linux_waits_only_once_for_its_own_forgotten_opens() {
+fn linux_waits_for_its_own_forgotten_opens_together() {
     let mut linux = Linux::new(Caching::RWH);
     let (forgotten, known, wanted_by_rival) = (2, 3, 4);
     for number in [forgotten, known, wanted_by_rival] {

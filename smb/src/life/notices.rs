@@ -178,7 +178,7 @@ impl Life {
             let (service, notice) = (Arc::clone(&self.service), notice.clone());
             tokio::spawn(async move { service.report_undeliverable(&notice).await });
         } else if acknowledged.is_some() && self.service.strands_opens() && !self.knows((notice.client, notice.key)) {
-            // This node has no open under the lease, so the break is for a stranded one.
+            // This node has no open under the lease, so the open is stranded, or has just been closed.
             self.vouch_until_delivered(notice.to.connection, notice.client);
         }
     }

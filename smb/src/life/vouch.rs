@@ -18,24 +18,27 @@ impl Life {
         let Some(connection) = self.connections_of(home).into_iter().find(|connection| !connection.has_ended()) else { return };
         // One task serves all breaks of a connection.
         if connection.breaks_in_transit.fetch_add(1, Ordering::SeqCst) == 0 {
-            tokio::spawn(Arc::clone(self).vouch_for_all_breaks(connection, client));
+            tokio::spawn(Arc::clone(self).vouch_while_breaks_follow(connection, client));
         }
     }
 
-    async fn vouch_for_all_breaks(self: Arc<Self>, connection: Arc<Connection>, client: ClientGuid) {
+    async fn vouch_while_breaks_follow(self: Arc<Self>, connection: Arc<Connection>, client: ClientGuid) {
         loop {
             let breaks = connection.breaks_in_transit.load(Ordering::SeqCst);
-            self.vouch_for_sent_breaks(&connection, client).await;
+            self.vouch_for_one_round(&connection, client).await;
             if connection.breaks_in_transit.fetch_sub(breaks, Ordering::SeqCst) == breaks {
                 return;
             }
         }
     }
 
-    async fn vouch_for_sent_breaks(&self, connection: &Connection, client: ClientGuid) {
+    async fn vouch_for_one_round(&self, connection: &Connection, client: ClientGuid) {
         let sessions = self.sessions_of(client);
         let on_share = sessions.iter().find_map(|session| Some((session.id, session.disk_trees().first()?.1.config().share)));
         let Some((session, share)) = on_share else { return };
+        if !self.service.awaits_sign_from(session).await {
+            return;
+        }
         // The time is limited, because the queue of a busy connection may never become empty.
         let delivery = timeout(UNACKNOWLEDGED_MAX, connection.await_delivery());
         self.service.vouch_during(session, share, delivery).await.ok();

@@ -213,8 +213,8 @@ impl Custodian {
                 early.deleting = *delete;
                 true
             }
-            // Only a repeated mark is answered early. The table has to see the first one, even with
-            // delete-on-close, because it then refuses new opens.
+            // Once the open is sent, only a repeated mark is answered early. The table has to see
+            // the first one, even with delete-on-close, because it then refuses new opens.
             Operation::Dispose { delete: true } if early.grant.is_firm => early.deleting,
             Operation::Rename { name, parent, replaces } if unsent => self.rename(id, name, (*parent, *replaces), now),
             Operation::Link { parent } => {
