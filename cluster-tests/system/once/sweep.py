@@ -68,6 +68,8 @@ OWNER_AND_DACL = 5
 RIVALS = {"create": ["create"], "mkdir": ["mkdir"], "symlink": ["symlink"], "link": ["link"], "rename": ["rename", "refill"], "remove": ["remove", "refill"]}
 # The client first makes the entry on which these operations act.
 NEED_AN_ENTRY = ("rmdir", "set_attributes")
+# With these faults Windows can get an error although its link is made (docs/repeats.md).
+ERRORS_BESIDE_FINISHED_LINK = {Kind.TWICE: "FILE_CLOSED", Kind.STALL: "NAME_NOT_FOUND"}
 
 
 @dataclass(frozen=True)
@@ -328,9 +330,8 @@ def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
     after_failure = entries_after_failure(row.operation, first.prepared_entries or untouched, allowed[0].entries)
     if row.stays_away:
         allowed += [Result("none", None, entries) for entries in (untouched, allowed[0].entries)]
-    if kind is Kind.TWICE and row == Row(Windows, "symlink"):
-        # The handle of the finished link outlasts only one failover (docs/repeats.md).
-        allowed.append(replace(allowed[0], answer="FILE_CLOSED"))
+    if row == Row(Windows, "symlink") and kind in ERRORS_BESIDE_FINISHED_LINK:
+        allowed.append(replace(allowed[0], answer=ERRORS_BESIDE_FINISHED_LINK[kind]))
     wrong = []
     for fault in faults_at(first.points, kind):
         play = Play(sweep, share, row, fault)

@@ -95,6 +95,7 @@ impl Service {
 
     /// True if the table waits for a sign that the client of this session knows a stranded open.
     #[doc(hidden)]
+    #[boxed]
     pub async fn awaits_sign_from(&self, session: SessionId) -> bool {
         let Some(near) = self.near.as_ref().filter(|_| self.strands_opens()) else { return false };
         matches!(near.read(move |state| state.awaits_sign_from(session)).await, Some((_, true)))

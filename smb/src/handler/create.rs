@@ -91,10 +91,10 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         None => None,
     };
     let standing = *tree.standing.lock();
-    let may_be_replayed_overwrite = request.contexts.durable_v2.is_some()
-        && !context.connection.has_negotiated_posix()
-        && matches!(request.disposition, Some(Supersede | Overwrite | OverwriteIf));
-    let _running = may_be_replayed_overwrite.then_some(context.session()?).map(|session| session.running_creates.begin_overwrite());
+    let is_of_linux = context.connection.has_negotiated_posix();
+    let may_be_repeated = request.contexts.durable_v2.is_some() || is_of_linux && request.contexts.durable;
+    let may_be_repeated_overwrite = may_be_repeated && matches!(request.disposition, Some(Supersede | Overwrite | OverwriteIf));
+    let _running = may_be_repeated_overwrite.then_some(context.session()?).map(|session| session.running_creates.begin_overwrite());
     let again = match reconnect::wanted(context, &request)? {
         None if context.is_of_returned_client() => Box::pin(reconnect::wanted_by_old_guid(context, &request)).await?,
         again => again,
@@ -116,7 +116,9 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         loan.open = None;
     }
     let open = Arc::new(Open::new(Arc::clone(&created.open), tree.id, context.header.channel_sequence()));
-    if may_be_replayed_overwrite {
+    // Linux makes most of its new files by an overwrite, so a watch for each reply would cost too much.
+    let is_new_file_of_linux = is_of_linux && created.action == CreateAction::Created;
+    if may_be_repeated_overwrite && !is_new_file_of_linux {
         context.confirm_on_delivery(&open);
     }
     if let Err(status) = context.session()?.add_open(open) {
