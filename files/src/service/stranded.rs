@@ -93,7 +93,8 @@ impl Service {
         matches!(self.table.call_failover(FailoverCommand::Return { session, share }).await, Ok(_) | Err(CallError::Rejected(_)))
     }
 
-    /// True if the table waits for a sign that the client of this session knows a stranded open.
+    /// True if the table waits for this session's client to acknowledge a break of a stranded open,
+    /// or to reconnect that open.
     #[doc(hidden)]
     #[boxed]
     pub async fn awaits_sign_from(&self, session: SessionId) -> bool {

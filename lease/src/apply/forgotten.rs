@@ -15,7 +15,7 @@ use crate::time::LogTime;
 /// The most opens that the table probes for one request. The number is small, because Linux has to
 /// answer for all of them within [`RECONNECT_AWAITED`].
 const PROBED_TOGETHER_MAX: usize = 32;
-/// How many of the client's newest opens without a session the table searches for those.
+/// The table looks for opens to probe among this many of a client's newest disconnected opens.
 const SEARCHED_MAX: usize = 1024;
 /// Linux may have stalled during a probe. So it still gets this time to answer the break of a
 /// request that needs the open.
@@ -54,11 +54,12 @@ impl Step<'_> {
         }
     }
 
-    /// The end of the wait for a stranded open, if the client's silence so far counts towards it.
+    /// The time at which a client's own request stops waiting for a stranded open. None if the
+    /// request has to wait for the whole of [`RECONNECT_AWAITED`].
     fn deadline_for_own_request(&self, file: &FileKey, open: OpenId, client: ClientGuid) -> Option<LogTime> {
         let record = self.state.file(file)?;
         if !record.handle(open)?.is_of_linux() {
-            // Other clients reconnect all their opens right after their return.
+            // Windows and Macs reconnect all their opens right after a failover.
             return Some(self.state.reconnected_at(client).after(RECONNECT_AWAITED));
         }
         let probed_at = record.stranded(open)?.probed_at.filter(|_| !record.has_locks_of(open))?;

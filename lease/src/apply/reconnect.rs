@@ -135,7 +135,7 @@ impl Step<'_> {
             Ok(found) => found,
             Err(rejection) => {
                 // After "not found" a client goes on to its next open, so that counts as progress.
-                // Other refusals do not count, because Linux repeats the reconnect after them.
+                // No other refusal counts as progress, because Linux repeats such a reconnect.
                 if rejection == Rejection::NoSuchDurableOpen {
                     self.note_reconnect(client);
                 }
@@ -192,7 +192,8 @@ impl Step<'_> {
         let handle = self.state.file(file).and_then(|record| record.handle(open));
         let stranded = handle.and_then(|handle| handle.stranded);
         let is_asked = stranded.is_some_and(|stranded| stranded.stage == StrandedStage::Asked);
-        // A lazy client's ordinary reconnects do not mean that more will follow.
+        // Linux may reconnect an open only when a program uses it. Such a reconnect does not mean
+        // that more will follow.
         if is_asked || !handle.is_some_and(Handle::is_reconnected_lazily) {
             self.note_reconnect(client);
         }

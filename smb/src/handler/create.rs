@@ -116,7 +116,8 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         loan.open = None;
     }
     let open = Arc::new(Open::new(Arc::clone(&created.open), tree.id, context.header.channel_sequence()));
-    // Linux makes most of its new files by an overwrite, so a watch for each reply would cost too much.
+    // Linux creates most files with an overwriting disposition. The node does not track the
+    // delivery of those replies, because that would cost a task for each new file.
     let is_new_file_of_linux = is_of_linux && created.action == CreateAction::Created;
     if may_be_repeated_overwrite && !is_new_file_of_linux {
         context.confirm_on_delivery(&open);

@@ -16,7 +16,7 @@ impl Life {
     /// stranded open. Otherwise a pause of the machine or of its network would cost that open.
     pub(super) fn vouch_until_delivered(self: &Arc<Self>, home: ConnectionId, client: ClientGuid) {
         let Some(connection) = self.connections_of(home).into_iter().find(|connection| !connection.has_ended()) else { return };
-        // One task serves all breaks of a connection.
+        // The node starts one task per connection, so that many breaks cause no more log entries than one.
         if connection.breaks_in_transit.fetch_add(1, Ordering::SeqCst) == 0 {
             tokio::spawn(Arc::clone(self).vouch_while_breaks_follow(connection, client));
         }
