@@ -26,7 +26,10 @@ impl File {
     /// break, or if Linux is away, or has been probed or has answered since its return.
     fn lease_to_probe(&self, open: &OpenRecord) -> Option<LeaseId> {
         let Some(HoldId::Lease(lease)) = open.hold() else { return None };
-        let stranded = self.stranded(open.id).filter(|stranded| stranded.stage == StrandedStage::Protected)?;
+        let stranded = self.stranded(open.id)?;
+        if stranded.stage != StrandedStage::Protected {
+            return None;
+        }
         let is_unknown = stranded.probed_at.is_none() && stranded.answered_up_to == 0;
         let is_breaking = self.hold(HoldId::Lease(lease))?.breaking().is_some();
         let can_ask = self.handle(open.id)?.is_of_linux() && self.can_ask_about(open.id);
@@ -38,7 +41,10 @@ impl Step<'_> {
     /// Shortens a client's wait for its own asked opens of a file, and probes its newest ones. The
     /// client's request shows that it runs now. The request of another client shows no such thing.
     pub(super) fn hurry_own_opens(&mut self, file: &FileKey, client: ClientGuid) {
-        let Some(record) = self.state.file(file).filter(|record| record.has_asked_opens()) else { return };
+        let Some(record) = self.state.file(file) else { return };
+        if !record.has_asked_opens() {
+            return;
+        }
         let is_own_and_asked = |open: &OpenId| {
             record.stranded(*open).is_some_and(|stranded| stranded.stage == StrandedStage::Asked)
                 && record.open(*open).is_some_and(|known| known.client == client)
@@ -62,8 +68,12 @@ impl Step<'_> {
             // Windows and Macs reconnect all their opens right after a failover.
             return Some(self.state.reconnected_at(client).after(RECONNECT_AWAITED));
         }
-        let probed_at = record.stranded(open)?.probed_at.filter(|_| !record.has_locks_of(open))?;
-        Some(probed_at.after(RECONNECT_AWAITED).max(self.state.now().after(LAST_ANSWER_AWAITED)))
+        if record.has_locks_of(open) {
+            return None;
+        }
+        let end_of_probe = record.stranded(open)?.probed_at?.after(RECONNECT_AWAITED);
+        let last_answer = self.state.now().after(LAST_ANSWER_AWAITED);
+        Some(end_of_probe.max(last_answer))
     }
 
     /// Probes the newest stranded opens of Linux. They keep all their rights if it stays silent.
@@ -73,8 +83,9 @@ impl Step<'_> {
         }
         let newest = self.state.adrift_of(client).rev().take(SEARCHED_MAX);
         let unknown = newest.filter_map(|(file, open)| file.lease_to_probe(open).map(|lease| (file.key().clone(), open.id, lease)));
+        let probed: Vec<_> = unknown.take(PROBED_TOGETHER_MAX).collect();
         let now = self.state.now();
-        for (file, open, lease) in unknown.take(PROBED_TOGETHER_MAX).collect::<Vec<_>>() {
+        for (file, open, lease) in probed {
             self.edit_stranded(&file, open, |stranded| stranded.probed_at = Some(now));
             self.probe(&file, lease);
         }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use lease::{ClientGuid, ConnectionId};
+use lease::{ClientGuid, ConnectionId, SessionId, ShareId};
 use tokio::time::timeout;
 
 use super::Life;
@@ -15,7 +15,8 @@ impl Life {
     /// Vouches for a client until its machine has acknowledged the break that was just sent for a
     /// stranded open. Otherwise a pause of the machine or of its network would cost that open.
     pub(super) fn vouch_until_delivered(self: &Arc<Self>, home: ConnectionId, client: ClientGuid) {
-        let Some(connection) = self.connections_of(home).into_iter().find(|connection| !connection.has_ended()) else { return };
+        let connections = self.connections_of(home);
+        let Some(connection) = connections.into_iter().find(|connection| !connection.has_ended()) else { return };
         // The node starts one task per connection, so that many breaks cause no more log entries than one.
         if connection.breaks_in_transit.fetch_add(1, Ordering::SeqCst) == 0 {
             tokio::spawn(Arc::clone(self).vouch_while_breaks_follow(connection, client));
@@ -33,14 +34,21 @@ impl Life {
     }
 
     async fn vouch_for_one_round(&self, connection: &Connection, client: ClientGuid) {
-        let sessions = self.sessions_of(client);
-        let on_share = sessions.iter().find_map(|session| Some((session.id, session.disk_trees().first()?.1.config().share)));
-        let Some((session, share)) = on_share else { return };
+        let Some((session, share)) = self.session_on_any_share(client) else { return };
         if !self.service.awaits_sign_from(session).await {
             return;
         }
         // The time is limited, because the queue of a busy connection may never become empty.
         let delivery = timeout(UNACKNOWLEDGED_MAX, connection.await_delivery());
-        self.service.vouch_during(session, share, delivery).await.ok();
+        let _delivered_or_timed_out = self.service.vouch_during(session, share, delivery).await;
+    }
+
+    /// One session of the client, and a share to which that session is connected.
+    fn session_on_any_share(&self, client: ClientGuid) -> Option<(SessionId, ShareId)> {
+        self.sessions_of(client).iter().find_map(|session| {
+            let trees = session.disk_trees();
+            let (_, share) = trees.first()?;
+            Some((session.id, share.config().share))
+        })
     }
 }
