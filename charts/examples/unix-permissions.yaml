@@ -1,4 +1,4 @@
-# Three nodes that serve a share with Unix permissions (docs/permissions.md). They run as root, with four capabilities.
+# Three nodes that serve a share with Unix permissions (docs/permissions.md). They run as root, with six capabilities.
 smb:
   enabled: true
   claims: [files]
@@ -17,4 +17,4 @@ podSecurityContext:
   fsGroupChangePolicy: null
 securityContext:
   capabilities:
-    add: [CHOWN, DAC_OVERRIDE, FOWNER, FSETID]
+    add: [CHOWN, DAC_OVERRIDE, FOWNER, FSETID, SETUID, SETGID]

@@ -11,6 +11,7 @@ fail, if it leaves the folder as it was.
 import contextlib
 import itertools
 import os
+import re
 import socket
 import stat
 import struct
@@ -38,6 +39,7 @@ from once.clients import (
     Nfs3Client,
     NfsClient,
     Place,
+    SmbClient,
     StaysAway,
     Windows,
     nfs_port,
@@ -321,6 +323,17 @@ def entries_after_failure(operation: str, before: tuple[str, ...], finished: tup
     return [before]
 
 
+def results_after_lost_cache(finished: Result) -> list[Result]:
+    """The results of a creation whose file nobody has synced before a power cut (docs/outages.md).
+
+    The file keeps its owner, but can keep the mode of an unfinished file too. A durable handle is damaged, so its write fails.
+    """
+    unfinished = tuple(re.sub(r"^(new -..).(.....).", r"\1-\2T", entry) for entry in finished.entries)
+    written = [finished, replace(finished, entries=unfinished)]
+    unwritten = [tuple(entry.replace("'alice'", "''") for entry in result.entries) for result in written]
+    return [*written, *(replace(finished, answer="UNEXPECTED_IO_ERROR", entries=entries) for entries in unwritten)]
+
+
 def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
     first = Play(sweep, share, row)
     untouched = first.entries()
@@ -332,6 +345,9 @@ def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
         allowed += [Result("none", None, entries) for entries in (untouched, allowed[0].entries)]
     if row == Row(Windows, "symlink") and kind in ERRORS_BESIDE_FINISHED_LINK:
         allowed.append(replace(allowed[0], answer=ERRORS_BESIDE_FINISHED_LINK[kind]))
+    is_unsynced = issubclass(row.kind, SmbClient) and share != "available"
+    if kind is Kind.POWER and is_unsynced and row.operation in ("create", "save"):
+        allowed += results_after_lost_cache(allowed[0])
     wrong = []
     for fault in faults_at(first.points, kind):
         play = Play(sweep, share, row, fault)

@@ -4,7 +4,7 @@ mod prepare;
 
 use std::sync::Arc;
 
-use storage::{Handle, Kind};
+use storage::Kind;
 use tenure_sdk::Opened;
 
 pub(super) use self::prepare::prepare;
@@ -93,18 +93,4 @@ pub(super) async fn withdraw(caller: &mut Caller<'_>, mut open: Open) -> Result<
         open.options.remove(CreateOptions::DELETE_ON_CLOSE);
     }
     Arc::new(open).release(caller).await
-}
-
-impl Share {
-    /// NFS clients, and those of a continuously available share, expect a new file on the disk
-    /// before the answer.
-    pub(super) async fn make_durable(&self, caller: &mut Caller<'_>, wanted: &Wanted, created: Created) -> Result<Created> {
-        if created.action == CreateAction::Created
-            && (wanted.is_of_nfs() || self.config().continuously_available)
-            && let Err(error) = created.open.run(caller, Cost::Long, Handle::flush_new).await
-        {
-            return created.open.release(caller).await.and(Err(error.into()));
-        }
-        Ok(created)
-    }
 }

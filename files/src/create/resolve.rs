@@ -189,7 +189,9 @@ fn make(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<
     let (mut base, mut of_stream) = (None, None);
     let kind = if directory { Kind::Directory } else { Kind::File };
     let permissions = |folders: &[Vec<u8>]| authorize::permissions_of_new(share, token, wanted, (folders, kind));
-    let new = NewEntry { kind, attributes: wanted.attributes, case: wanted.case(), maker: None };
+    let actor = share.actor(token)?;
+    let groups = actor.as_ref().map_or(&[][..], |actor| actor.groups());
+    let new = NewEntry { kind, attributes: wanted.attributes, case: wanted.case(), maker: None, groups };
     if !directory && path.stream_name().is_some() {
         // A stream makes its file with it (MS-FSA 2.1.5.1.1).
         match share.volume.create_announced(&path.base(), new, &announce, permissions) {

@@ -66,6 +66,10 @@ impl Actor {
         (self.uid, self.token.gids().first().copied().unwrap_or(identity::unix::NOBODY))
     }
 
+    pub(crate) fn groups(&self) -> &[u32] {
+        self.token.gids()
+    }
+
     /// True if the user may traverse these folders, which begin at the root of the volume.
     pub(crate) fn passes(&self, folders: &[Vec<u8>]) -> bool {
         folders

@@ -36,6 +36,7 @@ mod snapshots;
 mod sys;
 #[cfg(test)]
 mod tests;
+mod thread_ids;
 mod threads;
 mod volume;
 

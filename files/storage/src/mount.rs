@@ -162,6 +162,15 @@ impl Mount {
         self.drops_old_pages
     }
 
+    /// True if the mount keeps a new file's owner, mode and attributes in its cache, while the
+    /// storage has the file's name at once. A power cut then leaves the file as open(2) has made it.
+    ///
+    /// A mount of CephFS does that for a file that it has open for writing, and not for a folder.
+    #[doc(hidden)]
+    pub fn caches_permissions_of(&self, kind: crate::Kind) -> bool {
+        self.is_of_ceph() && kind == crate::Kind::File
+    }
+
     /// True if a `flock` may not reach all nodes, so that they lock through the lease table.
     pub(crate) fn locks_in_table(&self) -> bool {
         self.is_remote_for_any()

@@ -131,6 +131,11 @@ pub(crate) fn setfsuid(uid: u32) -> u32 {
     nix::unistd::setfsuid(uid.into()).as_raw()
 }
 
+/// Sets the group as which this thread uses files, and returns the former one.
+pub(crate) fn setfsgid(gid: u32) -> u32 {
+    nix::unistd::setfsgid(gid.into()).as_raw()
+}
+
 /// Closes a descriptor, and returns the error that `drop` would discard.
 pub(crate) fn close(file: impl IntoRawFd) -> Result<()> {
     count(Call::Close);

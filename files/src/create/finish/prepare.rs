@@ -29,7 +29,7 @@ pub(in crate::create) async fn prepare(
     let prepare = move |handle: &Handle| prepare_file(handle, &asked, made, look.as_deref());
     if made || !wanted.overwrites() {
         let stat = open.run(caller, Cost::short_if(wanted.allocation.is_none()), prepare).await?;
-        if made && (wanted.allocation.is_some() || !wanted.extended.is_empty()) {
+        if made && wanted.changes_file_after_grant() {
             open.recall_promises(caller).await?;
         }
         return Ok(stat);
@@ -48,6 +48,13 @@ pub(in crate::create) async fn prepare(
     open.recall_promises(caller).await.and(stat)
 }
 
+impl Wanted {
+    /// True if a new file gets space or extended attributes once the table has granted its open.
+    pub(in crate::create) fn changes_file_after_grant(&self) -> bool {
+        self.allocation.is_some() || !self.extended.is_empty()
+    }
+}
+
 fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool, look: Option<&FirstLook>) -> storage::Result<Option<Stat>> {
     let (overwrite, persistent) = (!made && wanted.overwrites(), wanted.persistent().is_some() && !wanted.gets_mark());
     if (made || overwrite) && handle.stream_name().is_some() {
@@ -59,7 +66,7 @@ fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool, look: Option<&Firs
         Ok(Stat { links: 0, .. }) | Err(storage::Error::NotFound) => return Ok(None),
         stat => stat?,
     };
-    if !overwrite && (!made || !persistent && wanted.extended.is_empty() && wanted.allocation.is_none()) {
+    if !overwrite && (!made || !persistent && !wanted.changes_file_after_grant()) {
         return Ok(Some(stat));
     }
     if made && persistent {

@@ -69,7 +69,7 @@ pub(in crate::create) async fn answer(
         return Ok(Some(created));
     }
     match finish_first_request(caller, wanted, &created, (&opened, asked_at)).await {
-        Ok(Some(stat)) => share.make_durable(caller, wanted, Created { stat, ..created }).await.map(Some),
+        Ok(Some(stat)) => share.sync_before_answer(caller, wanted, Created { stat, ..created }).await.map(Some),
         Err(error @ (Error::Unavailable | Error::File(Busy | Exhausted | Unavailable))) if durable.is_some() => {
             // When the session ends, the table keeps the open for the client's next replay.
             created.open.closed.cancel();

@@ -21,6 +21,7 @@ use crate::metadata::record::Record;
 use crate::metadata::stat::{Kind, time_of};
 use crate::metadata::unix::{UnixChange, inherited_setgid};
 use crate::sys::{AtFlags, Mode, OFlags, fchmod, mkdirat, openat, renameat, unlinkat};
+use crate::thread_ids::FileIds;
 use crate::volume::Volume;
 
 /// The name of a folder while a node gives it its permissions. The node holds the lock of the folder above, so one name is enough.
@@ -38,7 +39,7 @@ pub struct NewFile {
 /// A file, folder or stream that a client's request is about to make.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
-pub struct NewEntry {
+pub struct NewEntry<'a> {
     /// File or folder. A stream is a file.
     pub kind: Kind,
     /// The attributes that the client asks for.
@@ -47,6 +48,8 @@ pub struct NewEntry {
     pub case: Case,
     /// See [`Extra::Maker`]. A stream gets none.
     pub maker: Option<[u8; 16]>,
+    /// The Unix groups of the user who makes it.
+    pub groups: &'a [u32],
 }
 
 impl NewFile {
@@ -92,7 +95,7 @@ impl Volume {
         attributes: Attributes,
         permissions: impl FnOnce(&[Vec<u8>]) -> Result<NewFile>,
     ) -> Result<Handle> {
-        let new = NewEntry { kind, attributes, case: Case::Ignored, maker: None };
+        let new = NewEntry { kind, attributes, case: Case::Ignored, maker: None, groups: &[] };
         self.create_announced(path, new, &|_| true, permissions).map(JustOpened::into_handle)
     }
 
@@ -104,7 +107,7 @@ impl Volume {
     pub fn create_announced(
         &self,
         path: &SmbPath,
-        new: NewEntry,
+        new: NewEntry<'_>,
         announce: Announce<'_>,
         permissions: impl FnOnce(&[Vec<u8>]) -> Result<NewFile>,
     ) -> Result<JustOpened> {
@@ -133,7 +136,11 @@ impl Volume {
         let asked_mode = permissions.mode & 0o777;
         let is_marked = self.knows_unfinished_files() && (kind == Kind::File || chmod_keeps_setgid_in(&parent)?);
         let first_mode = if is_marked { unfinished_mode(asked_mode) } else { asked_mode };
-        let attempt = || lock.confirm().and_then(|()| make_entry(&parent, name, kind, Mode::from_raw_mode(first_mode)));
+        let owner = self.owner_at_creation(new, &permissions.rights);
+        let attempt = || {
+            lock.confirm()?;
+            make_entry_as(owner.as_ref(), || make_entry(&parent, name, kind, Mode::from_raw_mode(first_mode)))
+        };
         let opened = match attempt() {
             // The mount may still have an entry that another node has removed.
             Err(Error::Exists) => parent.clear(name).and_then(|()| attempt()),
@@ -182,7 +189,7 @@ impl Volume {
         let opened = make_entry(&parent, &unfinished, Kind::Directory, Mode::from_raw_mode(new.mode & 0o777))?;
         let (inode, place) =
             (Inode::of(&opened.facts), Location { parent: parent.id, names: [names, vec![name.clone()]].concat() });
-        let folder = NewEntry { kind: Kind::Directory, attributes, case: Case::Ignored, maker: None };
+        let folder = NewEntry { kind: Kind::Directory, attributes, case: Case::Ignored, maker: None, groups: &[] };
         let made = self.finish_new(opened, folder, new, place).and_then(|_| {
             parent.clear(name).and_then(|()| lock.confirm())?;
             Ok(renameat(&parent, UNFINISHED, &parent, name.on_host())?)
@@ -197,8 +204,18 @@ impl Volume {
         Ok(())
     }
 
+    /// The ids with which the node makes an entry whose chown a power cut could undo. None if a
+    /// chown after the creation will do.
+    fn owner_at_creation(&self, new: NewEntry<'_>, rights: &UnixChange) -> Option<FileIds> {
+        if !self.is_unix() || !self.mount().caches_permissions_of(new.kind) {
+            return None;
+        }
+        let groups = new.groups.iter().copied().map(Gid::from_raw).collect();
+        Some(FileIds { uid: rights.uid?, gid: rights.gid?, groups })
+    }
+
     /// Gives a new entry its id, attributes and permissions.
-    fn finish_new(&self, opened: OpenEntry, new: NewEntry, permissions: &NewFile, place: Location) -> Result<Handle> {
+    fn finish_new(&self, opened: OpenEntry, new: NewEntry<'_>, permissions: &NewFile, place: Location) -> Result<Handle> {
         let (facts, kind) = (opened.facts, new.kind);
         let rights = &permissions.rights;
         let usual = Record { attributes: Attributes::of_new(kind), ..Record::default() };
@@ -264,6 +281,17 @@ fn chmod_keeps_setgid_in(parent: &Directory) -> Result<bool> {
     let facts = identity::facts(parent)?;
     let group = Gid::from_raw(facts.stx_gid);
     Ok(inherited_setgid(&facts) == 0 || group == getegid() || getgroups()?.contains(&group))
+}
+
+/// Runs `make` with the ids of the `owner`, or else with those of the node.
+///
+/// The node has checked the user's rights already. The storage can still refuse the owner, for
+/// example if only a stored Windows ACL gives the right.
+fn make_entry_as(owner: Option<&FileIds>, make: impl Fn() -> Result<OpenEntry>) -> Result<OpenEntry> {
+    match owner.and_then(|owner| owner.run(&make)) {
+        None | Some(Err(Error::AccessDenied)) => make(),
+        Some(made) => made,
+    }
 }
 
 fn make_entry(parent: &Directory, name: &Name, kind: Kind, mode: Mode) -> Result<OpenEntry> {

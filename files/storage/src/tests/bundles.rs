@@ -51,7 +51,7 @@ fn remote(share: &Share, read_bundles: bool, view: HostView) -> Volume {
 }
 
 fn make(volume: &Volume, name: &str, kind: Kind, acl: &[u8]) -> Handle {
-    let new = NewEntry { kind, attributes: Attributes::HIDDEN, case: Case::Ignored, maker: Some(MAKER) };
+    let new = NewEntry { kind, attributes: Attributes::HIDDEN, case: Case::Ignored, maker: Some(MAKER), groups: &[] };
     let permissions = |_: &[Vec<u8>]| Ok(NewFile::with_descriptor(kind, acl.to_vec()));
     volume.create_announced(&path(name), new, &|_| true, permissions).expect("made").into_handle()
 }

@@ -100,7 +100,13 @@ fn smb_clients_see_a_short_name_for_each_further_spelling_of_a_name() {
     let spellings = ["XT_CONNMARK.H", "xt_CONNMARK.h", "xt_connmark.h"];
     let ids = spellings.map(|name| {
         let new = |_: &[Vec<u8>]| Ok(crate::NewFile::with_descriptor(Kind::File, Vec::new()));
-        let file = crate::NewEntry { kind: Kind::File, attributes: Attributes::ARCHIVE, case: crate::Case::Exact, maker: None };
+        let file = crate::NewEntry {
+            kind: Kind::File,
+            attributes: Attributes::ARCHIVE,
+            case: crate::Case::Exact,
+            maker: None,
+            groups: &[],
+        };
         volume.create_announced(&path(name), file, &|_| true, new).unwrap().id()
     });
     let (root, mut listing) =

@@ -8,13 +8,14 @@ use std::process::{Command, Stdio};
 
 use nix::errno::Errno;
 use nix::sys::quota::{Dqblk, QuotaType, quotactl_get};
-use rustix::process::{Gid, Uid, dumpable_behavior, getegid, geteuid, set_dumpable_behavior};
+use rustix::process::{Gid, Uid, getegid, geteuid};
 use rustix::thread::{set_thread_res_gid, set_thread_res_uid};
 
 use super::Quota;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::mount::mount_table::{FileSystem, MountEntry, mounts_of};
+use crate::thread_ids::keeping_core_dumps;
 
 /// The unit of a quota's limits.
 const BLOCK_BYTES: u64 = 1024;
@@ -101,7 +102,6 @@ fn ask(device: &Path, owner: Owner) -> nix::Result<Usage> {
 
 /// Asks on a new thread with the owner's effective id. The real id stays, so that the owner can neither signal nor trace the thread.
 fn ask_as(device: &Path, owner: Owner) -> nix::Result<Usage> {
-    static TURN: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
     let of_rustix = |errno: rustix::io::Errno| Errno::from_raw(errno.raw_os_error());
     let as_owner = || {
         match owner {
@@ -111,16 +111,12 @@ fn ask_as(device: &Path, owner: Owner) -> nix::Result<Usage> {
         .map_err(of_rustix)?;
         ask(device, owner)
     };
-    // A change of ids turns core dumps off for the whole process.
-    let (_turn, dumpable) = (TURN.lock(), dumpable_behavior().map_err(of_rustix)?);
-    let answer = std::thread::scope(|scope| {
-        let thread = std::thread::Builder::new().spawn_scoped(scope, as_owner).map_err(|_| Errno::ENOMEM)?;
-        thread.join().map_err(|_| Errno::EIO)?
-    });
-    if dumpable_behavior() != Ok(dumpable) {
-        set_dumpable_behavior(dumpable).map_err(of_rustix)?;
-    }
-    answer
+    keeping_core_dumps(|| {
+        std::thread::scope(|scope| {
+            let thread = std::thread::Builder::new().spawn_scoped(scope, as_owner).map_err(|_| Errno::ENOMEM)?;
+            thread.join().map_err(|_| Errno::EIO)?
+        })
+    })
 }
 
 /// ext4 keeps its quotas in the device's page cache, so a reader of the device sees the current ones. `debugfs` opens it read-only.

@@ -1,0 +1,54 @@
+//! Syncs a new entry for NFS clients and on continuously available shares. Those clients expect
+//! the entry to survive a power cut (docs/outages.md).
+
+use std::sync::Arc;
+
+use storage::Handle;
+
+use super::resolve::Target;
+use super::{Created, Wanted};
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::share::{Cost, Share};
+use crate::terms::CreateAction;
+
+impl Share {
+    fn syncs_new_entries(&self, wanted: &Wanted) -> bool {
+        wanted.is_of_nfs() || self.config().continuously_available
+    }
+
+    /// Syncs a new file before the table hears of it, if the mount caches the file's permissions.
+    /// True if it has synced the file.
+    ///
+    /// Other nodes remove an [unfinished](crate::unfinished) file only if the table has not heard
+    /// of it. With a later sync, a power cut could leave such a file in the way of the repeat.
+    pub(super) async fn sync_before_report(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        wanted: &Wanted,
+        target: &Target,
+    ) -> Result<bool> {
+        let may_lose_permissions = target.made && self.volume.mount().caches_permissions_of(target.handle.kind());
+        if !may_lose_permissions || !self.syncs_new_entries(wanted) {
+            return Ok(false);
+        }
+        let handle = Arc::clone(&target.handle);
+        if let Err(error) = caller.run(self, Cost::Long, move || handle.flush_new()).await {
+            let error = Error::from(error);
+            Box::pin(target.clone().give_up(caller, self, wanted, error)).await;
+            return Err(error);
+        }
+        Ok(true)
+    }
+
+    /// Syncs the entry that a granted open has made. It closes the open if that fails.
+    pub(super) async fn sync_before_answer(&self, caller: &mut Caller<'_>, wanted: &Wanted, created: Created) -> Result<Created> {
+        if created.action == CreateAction::Created
+            && self.syncs_new_entries(wanted)
+            && let Err(error) = created.open.run(caller, Cost::Long, Handle::flush_new).await
+        {
+            return created.open.release(caller).await.and(Err(error.into()));
+        }
+        Ok(created)
+    }
+}

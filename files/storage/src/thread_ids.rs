@@ -1,0 +1,115 @@
+//! Lets one thread of a node that is root act with a user's ids for a moment.
+
+use std::sync::{LazyLock, Once};
+
+use rustix::process::{DumpableBehavior, Gid, dumpable_behavior, getgroups, set_dumpable_behavior};
+use rustix::thread::set_thread_groups;
+
+use crate::sys::{setfsgid, setfsuid};
+
+/// The ids with which a thread uses files.
+#[derive(Debug)]
+pub(crate) struct FileIds {
+    pub(crate) uid: u32,
+    pub(crate) gid: u32,
+    pub(crate) groups: Vec<Gid>,
+}
+
+impl FileIds {
+    /// Runs `call` with these ids. None if the node may not change its ids; `call` does not run then.
+    pub(crate) fn run<T>(&self, call: impl FnOnce() -> T) -> Option<T> {
+        keeping_core_dumps(|| match self.take() {
+            Ok(former) => {
+                let _restorer = Restorer(former);
+                Some(call())
+            }
+            Err(error) => {
+                warn_once(error);
+                None
+            }
+        })
+    }
+
+    /// Gives this thread these ids, and returns its former ones. Nothing has changed after an error.
+    fn take(&self) -> rustix::io::Result<FileIds> {
+        let groups = getgroups()?;
+        set_thread_groups(&self.groups)?;
+        let gid = setfsgid(self.gid);
+        let uid = setfsuid(self.uid);
+        Ok(FileIds { uid, gid, groups })
+    }
+}
+
+/// Gives a thread its former ids back, even after a panic, because other requests share the thread.
+struct Restorer(FileIds);
+
+impl Drop for Restorer {
+    fn drop(&mut self) {
+        setfsuid(self.0.uid);
+        setfsgid(self.0.gid);
+        // With its own uid the thread is root again, so a user's groups would give it no further right.
+        if let Err(error) = set_thread_groups(&self.0.groups) {
+            tracing::warn!(%error, "a thread cannot take its own groups again");
+        }
+    }
+}
+
+fn warn_once(error: rustix::io::Errno) {
+    static WARNING: Once = Once::new();
+    WARNING.call_once(|| {
+        tracing::warn!(
+            %error,
+            "the node lacks CAP_SETUID and CAP_SETGID, so after a power cut its newest files on CephFS can belong to root: copy \
+             /usr/share/tenure/unix-permissions.conf to /etc/systemd/system/tenure.service.d again"
+        );
+    });
+}
+
+/// Runs `work`, which changes the ids of a thread. Linux then turns core dumps off for the whole
+/// process, so this function turns them on again.
+pub(crate) fn keeping_core_dumps<T>(work: impl FnOnce() -> T) -> T {
+    // The setting is read only once, because later another thread may have other ids.
+    static HAS_CORE_DUMPS: LazyLock<bool> = LazyLock::new(|| dumpable_behavior() == Ok(DumpableBehavior::Dumpable));
+    let had_core_dumps = *HAS_CORE_DUMPS;
+    let result = work();
+    if had_core_dumps && let Err(error) = set_dumpable_behavior(DumpableBehavior::Dumpable) {
+        tracing::warn!(%error, "cannot turn core dumps on again");
+    }
+    result
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::{self, Permissions};
+    use std::io::ErrorKind;
+    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
+
+    use rustix::process::geteuid;
+
+    use super::*;
+
+    #[test]
+    fn a_call_has_the_ids_of_the_user_and_the_thread_gets_its_own_back() {
+        if !geteuid().is_root() {
+            return println!("SKIPPED: only root can change its ids");
+        }
+        let folder = tempfile::tempdir().expect("a folder");
+        chown(&folder, None, Some(77)).expect("a group");
+        fs::set_permissions(&folder, Permissions::from_mode(0o770)).expect("a mode");
+        let make = |name: &str| {
+            let file = fs::File::create_new(folder.path().join(name)).map_err(|error| error.kind())?;
+            let facts = file.metadata().expect("its attributes");
+            Ok((facts.uid(), facts.gid()))
+        };
+        let own_groups = getgroups();
+
+        let member = FileIds { uid: 1001, gid: 1002, groups: vec![Gid::from_raw(77)] };
+        let stranger = FileIds { groups: Vec::new(), ..member };
+        assert_eq!(member.run(|| make("of-member")), Some(Ok((1001, 1002))));
+        assert_eq!(stranger.run(|| make("of-stranger")), Some(Err(ErrorKind::PermissionDenied)));
+
+        assert_eq!(make("of-root"), Ok((0, 0)));
+        assert_eq!(getgroups(), own_groups);
+        assert_eq!(dumpable_behavior(), Ok(DumpableBehavior::Dumpable));
+    }
+}
