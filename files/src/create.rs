@@ -145,7 +145,7 @@ impl Share {
             let earlier_mark = maker.earlier_lookup.lock().as_ref().map(|lookup| lookup.mark);
             let mark = earlier_mark.unwrap_or_else(|| caller.service.names_mark());
             let (Some(target), _descriptors) = resolve::resolve(caller, self, &wanted, &maker).await? else { continue };
-            let is_synced = self.sync_before_report(caller, &wanted, &target).await?;
+            let is_synced = self.sync_before_grant(caller, &wanted, &target).await?;
             if target.made {
                 caller.note_made(target.handle.id())?;
                 // Another client may have freed the path only during the lookup.
@@ -162,7 +162,7 @@ impl Share {
                 caller.await_transient_opens(&file).await;
             }
             match self.open_target(caller, &wanted, target, mark).await {
-                Ok(Some(created)) if is_synced && !wanted.changes_file_after_grant() => return Ok(created),
+                Ok(Some(created)) if is_synced && !wanted.needs_sync_after_grant() => return Ok(created),
                 Ok(Some(created)) => return self.sync_before_answer(caller, &wanted, created).await,
                 Ok(None) => {}
                 Err(Error::Rejected(Rejection::BeingDeleted)) if patience.wait(&caller.waiter.cancellation()).await => {}

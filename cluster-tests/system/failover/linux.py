@@ -175,7 +175,7 @@ def check_unix_permissions_under_systemd() -> None:
         client.mkdir("team\\made")
         client.put("team\\made\\file", b"new")
         until("the guest has ended", lambda: "\nended" in (own / "output").read_text())
-        # The four capabilities for files, the two for quotas, and the three for the network.
+        # The four capabilities for files, the two for ids, and the three for the network.
         has((own / "output").read_text(), "00000000000034db", "made 61001 62001 2755", "file 61001 62001 744")
 
 

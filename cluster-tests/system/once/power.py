@@ -1,4 +1,4 @@
-"""A power cut on CephFS loses the chown of the newest files. Their users must still own them (docs/outages.md)."""
+"""A power cut on CephFS must not change the owner of a new file (docs/outages.md)."""
 
 import os
 import signal

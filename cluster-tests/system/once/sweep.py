@@ -328,6 +328,7 @@ def results_after_lost_cache(finished: Result) -> list[Result]:
 
     The file keeps its owner, but can keep the mode of an unfinished file too. A durable handle is damaged, so its write fails.
     """
+    # The owner loses the right to execute, and the file gets the sticky bit.
     unfinished = tuple(re.sub(r"^(new -..).(.....).", r"\1-\2T", entry) for entry in finished.entries)
     written = [finished, replace(finished, entries=unfinished)]
     unwritten = [tuple(entry.replace("'alice'", "''") for entry in result.entries) for result in written]

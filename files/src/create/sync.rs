@@ -12,6 +12,16 @@ use crate::error::{Error, Result};
 use crate::share::{Cost, Share};
 use crate::terms::CreateAction;
 
+impl Wanted {
+    /// True if the request changes its new file after the grant, so that an earlier sync is not enough.
+    ///
+    /// A persistent open also clears its file's mark then. That needs no sync, because the table
+    /// answers its replays, and its first write syncs the attributes.
+    pub(super) fn needs_sync_after_grant(&self) -> bool {
+        self.asks_for_space_or_attributes() || self.path.stream_name().is_some()
+    }
+}
+
 impl Share {
     fn syncs_new_entries(&self, wanted: &Wanted) -> bool {
         wanted.is_of_nfs() || self.config().continuously_available
@@ -21,8 +31,8 @@ impl Share {
     /// True if it has synced the file.
     ///
     /// Other nodes remove an [unfinished](crate::unfinished) file only if the table has not heard
-    /// of it. With a later sync, a power cut could leave such a file in the way of the repeat.
-    pub(super) async fn sync_before_report(
+    /// of it. So the sync comes first. Otherwise a power cut could leave a file that no node removes.
+    pub(super) async fn sync_before_grant(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
         wanted: &Wanted,

@@ -162,8 +162,8 @@ impl Mount {
         self.drops_old_pages
     }
 
-    /// True if the mount keeps a new file's owner, mode and attributes in its cache, while the
-    /// storage has the file's name at once. A power cut then leaves the file as open(2) has made it.
+    /// True if the mount caches a new entry's owner, mode and attributes for longer than its name.
+    /// A power cut can then leave the entry as open(2) has made it.
     ///
     /// A mount of CephFS does that for a file that it has open for writing, and not for a folder.
     #[doc(hidden)]

@@ -2,6 +2,7 @@
 
 use std::sync::{LazyLock, Once};
 
+use rustix::io::Errno;
 use rustix::process::{DumpableBehavior, Gid, dumpable_behavior, getgroups, set_dumpable_behavior};
 use rustix::thread::set_thread_groups;
 
@@ -16,13 +17,10 @@ pub(crate) struct FileIds {
 }
 
 impl FileIds {
-    /// Runs `call` with these ids. None if the node may not change its ids; `call` does not run then.
+    /// Runs `call` with these ids. None if the thread cannot take them; `call` does not run then.
     pub(crate) fn run<T>(&self, call: impl FnOnce() -> T) -> Option<T> {
         keeping_core_dumps(|| match self.take() {
-            Ok(former) => {
-                let _restorer = Restorer(former);
-                Some(call())
-            }
+            Ok(_until_the_end) => Some(call()),
             Err(error) => {
                 warn_once(error);
                 None
@@ -30,37 +28,40 @@ impl FileIds {
         })
     }
 
-    /// Gives this thread these ids, and returns its former ones. Nothing has changed after an error.
-    fn take(&self) -> rustix::io::Result<FileIds> {
+    /// Gives this thread these ids, until the result is dropped.
+    fn take(&self) -> rustix::io::Result<FormerIds> {
         let groups = getgroups()?;
         set_thread_groups(&self.groups)?;
         let gid = setfsgid(self.gid);
         let uid = setfsuid(self.uid);
-        Ok(FileIds { uid, gid, groups })
+        let former = FormerIds(FileIds { uid, gid, groups });
+        // This call reports no error. Only a second one shows whether the first has worked.
+        if setfsuid(self.uid) == self.uid { Ok(former) } else { Err(Errno::PERM) }
     }
 }
 
 /// Gives a thread its former ids back, even after a panic, because other requests share the thread.
-struct Restorer(FileIds);
+struct FormerIds(FileIds);
 
-impl Drop for Restorer {
+impl Drop for FormerIds {
     fn drop(&mut self) {
         setfsuid(self.0.uid);
         setfsgid(self.0.gid);
-        // With its own uid the thread is root again, so a user's groups would give it no further right.
         if let Err(error) = set_thread_groups(&self.0.groups) {
+            // A warning is enough here. The thread is root again, so the user's groups add no right.
             tracing::warn!(%error, "a thread cannot take its own groups again");
         }
     }
 }
 
-fn warn_once(error: rustix::io::Errno) {
+fn warn_once(error: Errno) {
     static WARNING: Once = Once::new();
     WARNING.call_once(|| {
         tracing::warn!(
             %error,
-            "the node lacks CAP_SETUID and CAP_SETGID, so after a power cut its newest files on CephFS can belong to root: copy \
-             /usr/share/tenure/unix-permissions.conf to /etc/systemd/system/tenure.service.d again"
+            "the node cannot make files with a user's ids, so a power cut can make root the owner of its newest files on CephFS; \
+             it needs CAP_SETUID and CAP_SETGID: copy /usr/share/tenure/unix-permissions.conf to \
+             /etc/systemd/system/tenure.service.d again, or give its container these capabilities"
         );
     });
 }
@@ -68,7 +69,7 @@ fn warn_once(error: rustix::io::Errno) {
 /// Runs `work`, which changes the ids of a thread. Linux then turns core dumps off for the whole
 /// process, so this function turns them on again.
 pub(crate) fn keeping_core_dumps<T>(work: impl FnOnce() -> T) -> T {
-    // The setting is read only once, because later another thread may have other ids.
+    // The setting is read only once. A later read could find it turned off by another thread.
     static HAS_CORE_DUMPS: LazyLock<bool> = LazyLock::new(|| dumpable_behavior() == Ok(DumpableBehavior::Dumpable));
     let had_core_dumps = *HAS_CORE_DUMPS;
     let result = work();

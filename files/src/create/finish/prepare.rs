@@ -29,7 +29,7 @@ pub(in crate::create) async fn prepare(
     let prepare = move |handle: &Handle| prepare_file(handle, &asked, made, look.as_deref());
     if made || !wanted.overwrites() {
         let stat = open.run(caller, Cost::short_if(wanted.allocation.is_none()), prepare).await?;
-        if made && wanted.changes_file_after_grant() {
+        if made && wanted.asks_for_space_or_attributes() {
             open.recall_promises(caller).await?;
         }
         return Ok(stat);
@@ -50,7 +50,7 @@ pub(in crate::create) async fn prepare(
 
 impl Wanted {
     /// True if a new file gets space or extended attributes once the table has granted its open.
-    pub(in crate::create) fn changes_file_after_grant(&self) -> bool {
+    pub(in crate::create) fn asks_for_space_or_attributes(&self) -> bool {
         self.allocation.is_some() || !self.extended.is_empty()
     }
 }
@@ -66,7 +66,7 @@ fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool, look: Option<&Firs
         Ok(Stat { links: 0, .. }) | Err(storage::Error::NotFound) => return Ok(None),
         stat => stat?,
     };
-    if !overwrite && (!made || !persistent && !wanted.changes_file_after_grant()) {
+    if !overwrite && (!made || !persistent && !wanted.asks_for_space_or_attributes()) {
         return Ok(Some(stat));
     }
     if made && persistent {

@@ -204,8 +204,7 @@ impl Volume {
         Ok(())
     }
 
-    /// The ids with which the node makes an entry whose chown a power cut could undo. None if a
-    /// chown after the creation will do.
+    /// The ids with which to make an entry. None unless a power cut could undo its chown.
     fn owner_at_creation(&self, new: NewEntry<'_>, rights: &UnixChange) -> Option<FileIds> {
         if !self.is_unix() || !self.mount().caches_permissions_of(new.kind) {
             return None;
@@ -283,7 +282,7 @@ fn chmod_keeps_setgid_in(parent: &Directory) -> Result<bool> {
     Ok(inherited_setgid(&facts) == 0 || group == getegid() || getgroups()?.contains(&group))
 }
 
-/// Runs `make` with the ids of the `owner`, or else with those of the node.
+/// Runs `make` with the owner's ids. Without an owner, or after a refusal, it uses the node's ids.
 ///
 /// The node has checked the user's rights already. The storage can still refuse the owner, for
 /// example if only a stored Windows ACL gives the right.
