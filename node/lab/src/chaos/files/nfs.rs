@@ -128,6 +128,11 @@ impl Nfs {
             return Err(Failed::Unanswered);
         };
         let status = status_name(status);
+        if status == "RETRY_UNCACHED_REP" && ["READ", "READDIR"].contains(&request.0) {
+            // A server need not keep a long reply for a repeat. Like Linux, the client then asks again with a new sequence number.
+            self.actor.note_unanswered(begun, request.0, request.1);
+            return Err(Failed::Unanswered);
+        }
         let judged = self.actor.judge(begun, request, &status, also);
         let Some(results) = results else {
             // A node that still works on the first try answers SEQUENCE with DELAY.
