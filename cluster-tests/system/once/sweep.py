@@ -369,8 +369,8 @@ def validate() -> None:
 
 
 def applies(kind: Kind, row: Row, storage: str) -> bool:
-    if row.operation == "save_with_acl" and storage == "ceph":
-        # The test's mounts of CephFS have no POSIX ACLs.
+    if row.operation == "save_with_acl" and storage != "local":
+        # The test's mounts of GlusterFS and CephFS have no POSIX ACLs.
         return False
     if kind is Kind.POWER:
         return storage == "ceph"
