@@ -1,5 +1,5 @@
-//! Syncs a new entry for NFS clients and on continuously available shares. Those clients expect
-//! the entry to survive a power cut (docs/outages.md).
+//! Syncs a new entry for NFS clients, for write-through opens and on continuously available shares.
+//! Those clients expect the entry to survive a power cut (docs/outages.md).
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::{Created, Wanted};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::share::{Cost, Share};
-use crate::terms::CreateAction;
+use crate::terms::{CreateAction, CreateOptions};
 
 impl Wanted {
     /// True if the request changes its new file after the grant, so that an earlier sync is not enough.
@@ -24,7 +24,7 @@ impl Wanted {
 
 impl Share {
     fn syncs_new_entries(&self, wanted: &Wanted) -> bool {
-        wanted.is_of_nfs() || self.config().continuously_available
+        wanted.is_of_nfs() || wanted.options.contains(CreateOptions::WRITE_THROUGH) || self.config().continuously_available
     }
 
     /// Syncs a new file before the table hears of it, if the mount caches the file's permissions.

@@ -169,8 +169,10 @@ impl Open {
             caller.audit_open(self, "write", None);
         }
         let archive = Archive::after(operation, self.handle.file_kind());
-        let (needed_sync, with_names, mark) =
-            (self.needed_sync(operation, write_through), self.share.config().continuously_available, self.mark_for_write_through());
+        let needed_sync = self.needed_sync(operation, write_through);
+        // A write-through of SMB may be the first sync of a new file. NFS has synced the file at its creation.
+        let with_names = !self.is_posix || self.share.config().continuously_available;
+        let mark = self.mark_for_write_through();
         self.has_skipped_sync.fetch_or(needed_sync == NeededSync::None, Ordering::SeqCst);
         let cost = if needed_sync == NeededSync::None { cost } else { Cost::Long };
         let (mut holds, range) = (ANSWER_HOLDS, if let Operation::Write { range } = operation { *range } else { None });

@@ -68,6 +68,12 @@ pub struct NewAttributes {
 }
 
 impl NewAttributes {
+    /// True if these attributes have an owner or a group.
+    #[doc(hidden)]
+    pub fn has_owner_or_group(self) -> bool {
+        self.uid.is_some() || self.gid.is_some()
+    }
+
     fn owners(self) -> OwnerChange {
         OwnerChange { uid: self.uid, gid: self.gid, mode: self.mode }
     }
@@ -149,6 +155,14 @@ impl Inode {
             open.change_permissions(caller, set).await?;
         }
         open.set_times_once(caller, new.times()).await
+    }
+
+    /// Syncs the owner, the group or the ACL that an NFS client's new file has got after its
+    /// creation. They are a part of that creation, which has to survive a power cut.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn sync_first_permissions(&self, caller: &mut Caller<'_>) -> Result<()> {
+        self.run(caller, Cost::Long, |inode, _| Ok(inode.handle()?.flush_with_attributes()?)).await
     }
 
     fn check_setting(&self, token: &Token, new: NewAttributes) -> Result<()> {

@@ -379,10 +379,12 @@ async fn prepare(
         }
     }
     inode.set(caller, new).await?;
-    match how {
-        Some(how) => set_acl(caller, inode, &how.attributes).await,
-        None => Ok(()),
+    let Some(how) = how else { return Ok(()) };
+    set_acl(caller, inode, &how.attributes).await?;
+    if new.has_owner_or_group() || how.attributes.acl()?.is_some() {
+        inode.sync_first_permissions(caller).await?;
     }
+    Ok(())
 }
 
 /// Closes the opens in their order, and returns the first error. If the table does not answer,
