@@ -274,6 +274,14 @@ class Play:
         rivals_answer = self.rivals_answer.result(0) if self.rivals_answer else None
         return Result(answer, rivals_answer, self.entries())
 
+    def run_as_reference(self, is_rival_first: bool = False) -> Result:
+        """Runs without a fault. Other runs are compared with the result, so it must have no old attributes from a mount's cache."""
+        result = self.run(is_rival_first)
+        if not self.sweep.points:
+            return result
+        time.sleep(CACHED_SECONDS)
+        return replace(result, entries=self.entries())
+
     def await_entries(self, allowed: list[tuple[str, ...]], seconds: int) -> tuple[str, ...]:
         """The entries as soon as they are among the allowed ones, or else after this time."""
         deadline = time.monotonic() + seconds
@@ -338,7 +346,9 @@ def results_after_lost_cache(finished: Result) -> list[Result]:
 def sweep_row(sweep: Sweep, share: str, row: Row, kind: Kind) -> None:
     first = Play(sweep, share, row)
     untouched = first.entries()
-    allowed = [first.run(), *([Play(sweep, share, row).run(is_rival_first=True)] if row.rivalry else [])]
+    allowed = [first.run_as_reference()]
+    if row.rivalry:
+        allowed.append(Play(sweep, share, row).run_as_reference(is_rival_first=True))
     assert allowed[0].answer == "OK", f"the operation fails without a kill: {allowed[0]}"
     assert len(first.points) > 1, f"the tracer has seen no change: {first.points}"
     after_failure = entries_after_failure(row.operation, first.prepared_entries or untouched, allowed[0].entries)
