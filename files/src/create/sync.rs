@@ -15,8 +15,8 @@ use crate::terms::{CreateAction, CreateOptions};
 impl Wanted {
     /// True if the request changes its new file after the grant, so that an earlier sync is not enough.
     ///
-    /// A persistent open also clears its file's mark then. That needs no sync, because the table
-    /// answers its replays, and its first write syncs the attributes.
+    /// A persistent open also clears its file's mark after the grant. That change needs no sync:
+    /// the table answers the open's replays, and the first write syncs the attributes.
     pub(super) fn needs_sync_after_grant(&self) -> bool {
         self.asks_for_space_or_attributes() || self.path.stream_name().is_some()
     }

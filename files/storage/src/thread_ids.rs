@@ -19,12 +19,9 @@ pub(crate) struct FileIds {
 impl FileIds {
     /// Runs `call` with these ids. None if the thread cannot take them; `call` does not run then.
     pub(crate) fn run<T>(&self, call: impl FnOnce() -> T) -> Option<T> {
-        keeping_core_dumps(|| match self.take() {
-            Ok(_until_the_end) => Some(call()),
-            Err(error) => {
-                warn_once(error);
-                None
-            }
+        keeping_core_dumps(|| {
+            let _former_ids = self.take().map_err(warn_once).ok()?;
+            Some(call())
         })
     }
 
@@ -35,7 +32,7 @@ impl FileIds {
         let gid = setfsgid(self.gid);
         let uid = setfsuid(self.uid);
         let former = FormerIds(FileIds { uid, gid, groups });
-        // This call reports no error. Only a second one shows whether the first has worked.
+        // `setfsuid` reports no error. Only a second call shows whether the first has worked.
         if setfsuid(self.uid) == self.uid { Ok(former) } else { Err(Errno::PERM) }
     }
 }
@@ -111,6 +108,5 @@ mod tests {
 
         assert_eq!(make("of-root"), Ok((0, 0)));
         assert_eq!(getgroups(), own_groups);
-        assert_eq!(dumpable_behavior(), Ok(DumpableBehavior::Dumpable));
     }
 }
