@@ -289,7 +289,7 @@ fn chmod_keeps_setgid_in(parent: &Directory) -> Result<bool> {
 fn make_entry_as(owner: Option<&FileIds>, make: impl Fn() -> Result<OpenEntry>) -> Result<OpenEntry> {
     match owner.and_then(|owner| owner.run(&make)) {
         None | Some(Err(Error::AccessDenied)) => make(),
-        Some(made) => made,
+        Some(result) => result,
     }
 }
 
