@@ -188,8 +188,12 @@ impl Open {
                 }
                 call => call.flatten(),
             };
-            // Both are checked where nothing can come between them and the change but the host itself.
+            let may_have_earlier_error = self.kind() == Kind::File && service.may_have_errors_from_fence(&share);
             let attempt = move |handle: &Handle| {
+                if may_have_earlier_error {
+                    handle.take_earlier_write_error();
+                }
+                // Both are checked where nothing can come between them and the change but the host itself.
                 if asked.elapsed() > holds {
                     Ok(Attempt::TooLate(change))
                 } else if service.allows() && !(call.is_some() && share.is_withdrawn()) {

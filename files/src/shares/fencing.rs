@@ -326,6 +326,12 @@ impl Service {
         share.volume.mount().is_of_ceph() && self.is_cut_off_from(share)
     }
 
+    /// True if a fence may have discarded cached writes of this share's mount. The kernel's CephFS
+    /// client then keeps an error for each of those files, even after the mount has recovered.
+    pub(crate) fn may_have_errors_from_fence(&self, share: &Share) -> bool {
+        share.volume.mount().is_of_ceph() && self.shares.fencing.suspension.borrow().count > 0
+    }
+
     /// Syncs the opens of a session that is about to end. Returns once the storage has their
     /// writes, or the table knows that the writes are lost. On a local disk it does not wait.
     pub(crate) async fn store_writes_of(&self, session: SessionId) {

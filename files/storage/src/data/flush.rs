@@ -37,6 +37,25 @@ impl Handle {
             .inspect_err(|error| self.note_failed_write_back(*error))
     }
 
+    /// Takes the error of writes that failed before this handle was opened. Linux would report that
+    /// error to the handle's first write or sync. Call this before each change; it syncs only once.
+    ///
+    /// The volume counts the error, so NFS clients send their uncommitted writes again. Any other
+    /// descriptor that was open at the failure still gets the error too.
+    #[doc(hidden)]
+    pub fn take_earlier_write_error(&self) {
+        // Further changes wait here, so that this sync cannot take the error of one of them.
+        self.late_errors.earlier_error_taken.get_or_init(|| {
+            if self.has_written() {
+                return;
+            }
+            let file = self.stream.as_ref().map_or(&*self.file, |stream| &stream.file);
+            if let Err(error) = sys::sync_data(file) {
+                self.note_failed_write_back(error.into());
+            }
+        });
+    }
+
     fn note_failed_write_back(&self, error: Error) {
         self.volume.count_failed_write_back(error);
         self.volume.forget_data(self.id);

@@ -3,6 +3,7 @@
 //! Linux reports a failed writeback once for each open file, to the next fsync(2), and may then discard the data. Several requests of a client share one
 //! descriptor, so the sync of one can receive the error of another. The handle therefore remembers each such error.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
@@ -21,6 +22,8 @@ pub(crate) struct LateErrors {
     begun: AtomicU64,
     /// The number of failures, and the last error.
     failures: Mutex<(SyncMark, Option<Error>)>,
+    /// Set once the descriptor has taken the error of writes from before its open.
+    pub(super) earlier_error_taken: OnceLock<()>,
 }
 
 /// A point in the history of a descriptor's syncs. The default is the time of the open.
