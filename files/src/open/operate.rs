@@ -170,10 +170,11 @@ impl Open {
         }
         let archive = Archive::after(operation, self.handle.file_kind());
         let needed_sync = self.needed_sync(operation, write_through);
-        // A write-through of SMB may be the first sync of a new file. NFS has synced the file at its creation.
+        // An SMB write-through also syncs a new name, because a power cut could otherwise remove the file.
+        // NFS has synced the name at the creation.
         let with_names = !self.is_posix || self.share.config().continuously_available;
         let mark = self.mark_for_write_through();
-        self.has_skipped_sync.fetch_or(needed_sync == NeededSync::None, Ordering::SeqCst);
+        let has_unsynced_changes = self.has_skipped_sync.fetch_or(needed_sync == NeededSync::None, Ordering::SeqCst);
         let cost = if needed_sync == NeededSync::None { cost } else { Cost::Long };
         let (mut holds, range) = (ANSWER_HOLDS, if let Operation::Write { range } = operation { *range } else { None });
         loop {
@@ -188,12 +189,12 @@ impl Open {
                 }
                 call => call.flatten(),
             };
-            let may_have_earlier_error = self.kind() == Kind::File && service.may_have_errors_from_fence(&share);
+            let may_have_error_of_eviction = self.kind() == Kind::File && service.may_have_been_evicted(&share);
             let attempt = move |handle: &Handle| {
-                if may_have_earlier_error {
-                    handle.take_earlier_write_error();
+                if may_have_error_of_eviction {
+                    handle.clear_error_of_eviction(has_unsynced_changes);
                 }
-                // Both are checked where nothing can come between them and the change but the host itself.
+                // The answer's age and the fence are checked last, so that only the host can delay the change.
                 if asked.elapsed() > holds {
                     Ok(Attempt::TooLate(change))
                 } else if service.allows() && !(call.is_some() && share.is_withdrawn()) {

@@ -37,23 +37,34 @@ impl Handle {
             .inspect_err(|error| self.note_failed_write_back(*error))
     }
 
-    /// Takes the error of writes that failed before this handle was opened. Linux would report that
-    /// error to the handle's first write or sync. Call this before each change; it syncs only once.
+    /// Clears the error that an eviction has left on this file, so that it does not hit this
+    /// handle's first write or sync. Call this before each change; it syncs only once.
     ///
-    /// The volume counts the error, so NFS clients send their uncommitted writes again. Any other
-    /// descriptor that was open at the failure still gets the error too.
+    /// The error stays if the open `has_unsynced_changes`, because it may concern those changes.
+    /// Any other descriptor that was open at the eviction still gets the error.
     #[doc(hidden)]
-    pub fn take_earlier_write_error(&self) {
-        // Further changes wait here, so that this sync cannot take the error of one of them.
-        self.late_errors.earlier_error_taken.get_or_init(|| {
-            if self.has_written() {
-                return;
-            }
-            let file = self.stream.as_ref().map_or(&*self.file, |stream| &stream.file);
-            if let Err(error) = sys::sync_data(file) {
-                self.note_failed_write_back(error.into());
+    pub fn clear_error_of_eviction(&self, has_unsynced_changes: bool) {
+        // Concurrent changes wait here. Otherwise this sync could clear their errors.
+        self.late_errors.is_error_of_eviction_cleared.get_or_init(|| {
+            if !has_unsynced_changes && !self.has_written() {
+                // `late_errors` records any other error, and the handle's next sync reports it.
+                let _recorded = self.late_errors.sync(|| self.sync_ignoring_eviction());
             }
         });
+    }
+
+    fn sync_ignoring_eviction(&self) -> Result<()> {
+        let file = self.stream.as_ref().map_or(&*self.file, |stream| &stream.file);
+        let Err(failure) = sys::sync_data(file) else { return Ok(()) };
+        let is_of_eviction = matches!(Errno::from_io_error(&failure), Some(Errno::IO | Errno::SHUTDOWN));
+        let error = Error::from(failure);
+        // This changes the write verifier, so NFS clients send their uncommitted writes again.
+        self.note_failed_write_back(error);
+        if !is_of_eviction {
+            return Err(error);
+        }
+        tracing::warn!(path = %self.table_path(), %error, "the mount has discarded earlier unflushed writes to this file");
+        Ok(())
     }
 
     fn note_failed_write_back(&self, error: Error) {

@@ -22,8 +22,8 @@ pub(crate) struct LateErrors {
     begun: AtomicU64,
     /// The number of failures, and the last error.
     failures: Mutex<(SyncMark, Option<Error>)>,
-    /// Set once the descriptor has taken the error of writes from before its open.
-    pub(super) earlier_error_taken: OnceLock<()>,
+    /// Set once `Handle::clear_error_of_eviction` has run.
+    pub(super) is_error_of_eviction_cleared: OnceLock<()>,
 }
 
 /// A point in the history of a descriptor's syncs. The default is the time of the open.

@@ -128,7 +128,8 @@ impl Nfs {
             return Err(Failed::Unanswered);
         };
         let status = status_name(status);
-        if status == "RETRY_UNCACHED_REP" && ["READ", "READDIR"].contains(&request.0) {
+        let has_long_reply = ["READ", "READDIR"].contains(&request.0);
+        if status == "RETRY_UNCACHED_REP" && has_long_reply && results.is_some() {
             // A server need not keep a long reply for a repeat. Like Linux, the client then asks again with a new sequence number.
             self.actor.note_unanswered(begun, request.0, request.1);
             return Err(Failed::Unanswered);
