@@ -13,7 +13,7 @@ use crate::share::{Cost, Share};
 use crate::terms::{CreateAction, CreateOptions};
 
 impl Wanted {
-    /// True if the request changes its new file after the grant, so that an earlier sync is not enough.
+    /// True if the request changes its new file after the grant, so that it needs a second sync.
     ///
     /// A persistent open also clears its file's mark after the grant. That change needs no sync:
     /// the table answers the open's replays, and the first write syncs the attributes.
@@ -31,7 +31,8 @@ impl Share {
     /// True if it has synced the file.
     ///
     /// Other nodes remove an [unfinished](crate::unfinished) file only if the table has not heard
-    /// of it. So the sync comes first. Otherwise a power cut could leave a file that no node removes.
+    /// of it. So the sync comes first. Otherwise a power cut could leave a file that no node
+    /// removes.
     pub(super) async fn sync_before_grant(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,

@@ -170,8 +170,8 @@ impl Open {
         }
         let archive = Archive::after(operation, self.handle.file_kind());
         let needed_sync = self.needed_sync(operation, write_through);
-        // An SMB write-through also syncs a new name, because a power cut could otherwise remove the file.
-        // NFS has synced the name at the creation.
+        // An SMB write-through also syncs a new file's directory entry, which a power cut could
+        // lose. For an NFS client the node has synced that entry when it created the file.
         let with_names = !self.is_posix || self.share.config().continuously_available;
         let mark = self.mark_for_write_through();
         let has_unsynced_changes = self.has_skipped_sync.fetch_or(needed_sync == NeededSync::None, Ordering::SeqCst);
@@ -194,7 +194,8 @@ impl Open {
                 if may_have_error_of_eviction {
                     handle.clear_error_of_eviction(has_unsynced_changes);
                 }
-                // The answer's age and the fence are checked last, so that only the host can delay the change.
+                // The answer's age and the fence are checked last, so that only the host can delay
+                // the change.
                 if asked.elapsed() > holds {
                     Ok(Attempt::TooLate(change))
                 } else if service.allows() && !(call.is_some() && share.is_withdrawn()) {

@@ -157,8 +157,8 @@ impl Inode {
         open.set_times_once(caller, new.times()).await
     }
 
-    /// Syncs the owner, the group and the ACL that an NFS client gave with a creation. The node sets
-    /// them after the file's first sync, so a power cut could undo them.
+    /// Syncs the owner, the group and the ACL that an NFS client gave with a creation. The node
+    /// sets them after the file's first sync, so a power cut could undo them.
     #[doc(hidden)]
     #[boxed]
     pub async fn sync_first_permissions(&self, caller: &mut Caller<'_>) -> Result<()> {

@@ -326,8 +326,8 @@ impl Service {
         share.volume.mount().is_of_ceph() && self.is_cut_off_from(share)
     }
 
-    /// True if the share is on CephFS, and the node has been suspended since its start. The kernel's
-    /// client then keeps an error for each file whose cached writes it has discarded.
+    /// True if the share is on CephFS, and the node has been suspended since its start. The
+    /// kernel's client then keeps an error for each file whose cached writes it has discarded.
     pub(crate) fn may_have_been_evicted(&self, share: &Share) -> bool {
         share.volume.mount().is_of_ceph() && self.shares.fencing.suspension.borrow().count > 0
     }

@@ -165,7 +165,7 @@ impl Mount {
     /// True if the mount caches a new entry's owner, mode and attributes for longer than its name.
     /// A power cut can then leave the entry as open(2) has made it.
     ///
-    /// A mount of CephFS does that for a file that it has open for writing, and not for a folder.
+    /// A mount of CephFS caches the permissions of a new file, but not those of a new folder.
     #[doc(hidden)]
     pub fn caches_permissions_of(&self, kind: crate::Kind) -> bool {
         self.is_of_ceph() && kind == crate::Kind::File

@@ -1,4 +1,4 @@
-//! Lets one thread of a node that is root act with a user's ids for a moment.
+//! Switches one thread to a user's uid and groups for a single call. The node has to be root.
 
 use std::sync::{LazyLock, Once};
 
@@ -8,7 +8,7 @@ use rustix::thread::set_thread_groups;
 
 use crate::sys::{setfsgid, setfsuid};
 
-/// The ids with which a thread uses files.
+/// The uid and groups that the kernel checks, and gives to new files (setfsuid(2)).
 #[derive(Debug)]
 pub(crate) struct FileIds {
     pub(crate) uid: u32,
@@ -37,7 +37,7 @@ impl FileIds {
     }
 }
 
-/// Gives a thread its former ids back, even after a panic, because other requests share the thread.
+/// This guard restores a thread's ids even after a panic, because requests share the thread.
 struct FormerIds(FileIds);
 
 impl Drop for FormerIds {
@@ -45,7 +45,7 @@ impl Drop for FormerIds {
         setfsuid(self.0.uid);
         setfsgid(self.0.gid);
         if let Err(error) = set_thread_groups(&self.0.groups) {
-            // A warning is enough here. The thread is root again, so the user's groups add no right.
+            // A warning is enough. The thread is root again, so the user's groups add no right.
             tracing::warn!(%error, "a thread cannot take its own groups again");
         }
     }
@@ -66,7 +66,8 @@ fn warn_once(error: Errno) {
 /// Runs `work`, which changes the ids of a thread. Linux then turns core dumps off for the whole
 /// process, so this function turns them on again.
 pub(crate) fn keeping_core_dumps<T>(work: impl FnOnce() -> T) -> T {
-    // The setting is read only once. A later read could find it turned off by another thread.
+    // The process's dumpable flag is read only once, because another thread's switch of ids can
+    // clear it for a moment.
     static HAS_CORE_DUMPS: LazyLock<bool> = LazyLock::new(|| dumpable_behavior() == Ok(DumpableBehavior::Dumpable));
     let had_core_dumps = *HAS_CORE_DUMPS;
     let result = work();

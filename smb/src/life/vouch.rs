@@ -17,7 +17,8 @@ impl Life {
     pub(super) fn vouch_until_delivered(self: &Arc<Self>, home: ConnectionId, client: ClientGuid) {
         let connections = self.connections_of(home);
         let Some(connection) = connections.into_iter().find(|connection| !connection.has_ended()) else { return };
-        // The node starts one task per connection, so that many breaks cause no more log entries than one.
+        // Vouching writes to the Raft log. So the node starts only one task per connection, however
+        // many lease breaks are on their way.
         if connection.breaks_in_transit.fetch_add(1, Ordering::SeqCst) == 0 {
             tokio::spawn(Arc::clone(self).vouch_while_breaks_follow(connection, client));
         }

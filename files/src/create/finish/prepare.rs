@@ -49,7 +49,8 @@ pub(in crate::create) async fn prepare(
 }
 
 impl Wanted {
-    /// True if a new file gets space or extended attributes once the table has granted its open.
+    /// True if the request has an allocation size or extended attributes. The node applies them to
+    /// a new file only after the lease table has granted the open.
     pub(in crate::create) fn asks_for_space_or_attributes(&self) -> bool {
         self.allocation.is_some() || !self.extended.is_empty()
     }

@@ -204,7 +204,8 @@ impl Volume {
         Ok(())
     }
 
-    /// The ids with which to make an entry. None unless a power cut could undo its chown.
+    /// Returns the owner's ids if the node has to create the entry with them, because a power cut
+    /// could undo a later chown.
     fn owner_at_creation(&self, new: NewEntry<'_>, rights: &UnixChange) -> Option<FileIds> {
         if !self.is_unix() || !self.mount().caches_permissions_of(new.kind) {
             return None;

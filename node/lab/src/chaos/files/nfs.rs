@@ -130,7 +130,8 @@ impl Nfs {
         let status = status_name(status);
         let has_long_reply = ["READ", "READDIR"].contains(&request.0);
         if status == "RETRY_UNCACHED_REP" && has_long_reply && results.is_some() {
-            // A server need not keep a long reply for a repeat. Like Linux, the client then asks again with a new sequence number.
+            // A server need not keep a long reply for a repeat. Like Linux, the client then asks
+            // again with a new sequence number.
             self.actor.note_unanswered(begun, request.0, request.1);
             return Err(Failed::Unanswered);
         }
