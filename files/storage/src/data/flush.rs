@@ -17,9 +17,14 @@ use crate::sys::{self, fsync};
 impl Handle {
     /// Returns once the data is on the disk, as far as the host can tell.
     pub fn flush(&self) -> Result<()> {
-        let file = self.stream.as_ref().map_or(&*self.file, |stream| &stream.file);
+        let file = self.stream_or_file();
         let sync = || self.check_write_back(file, sys::sync_data(file));
         self.late_errors.sync_data(sync).inspect_err(|error| self.note_failed_write_back(*error))
+    }
+
+    /// The named stream if this handle has one, and otherwise the file or folder.
+    fn stream_or_file(&self) -> &File {
+        self.stream.as_ref().map_or(&*self.file, |stream| &stream.file)
     }
 
     /// Returns once the data and the attributes are on the disk.
@@ -54,7 +59,7 @@ impl Handle {
     }
 
     fn sync_ignoring_eviction(&self) -> Result<()> {
-        let file = self.stream.as_ref().map_or(&*self.file, |stream| &stream.file);
+        let file = self.stream_or_file();
         let Err(failure) = sys::sync_data(file) else { return Ok(()) };
         let is_of_eviction = matches!(Errno::from_io_error(&failure), Some(Errno::IO | Errno::SHUTDOWN));
         let error = Error::from(failure);
