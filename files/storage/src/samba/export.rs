@@ -109,6 +109,10 @@ impl Visited<'_> {
                 if !clean {
                     xattr::set(&file, CONVERTED_XATTR, &[])?;
                 }
+                if matches!(present, ForkFile::AppleDouble { .. }) {
+                    // The rename replaces a file. Without a sync, a power cut could leave it empty.
+                    sys::sync_all(&file)?;
+                }
                 mount::close(file)?;
                 Ok(renameat(folder, &temporary, folder, &name)?)
             };
