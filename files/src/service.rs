@@ -119,6 +119,7 @@ impl Service {
             connection_last,
             stops,
         });
+        service.shares.fencing.calls.supersede_jobs();
         if let Some(counts) = service.intent_counts.clone() {
             tokio::spawn(Service::follow_intents(Arc::downgrade(&service), counts));
         }

@@ -76,6 +76,8 @@ class Fault:
     pause: float = 0
     # With `Kind.TWICE`, the next node dies only before its reply, and not at its first change.
     spares_changes: bool = False
+    # If an event is given, the call hangs until the test sets it.
+    release: threading.Event | None = None
 
 
 @dataclass
@@ -174,6 +176,8 @@ def inject(trace: Trace, fault: Fault, listener: int, notice: int) -> None:
     if fault.kind is Kind.STALL:
         trace.disconnect()
     time.sleep(fault.pause)
+    if fault.release:
+        fault.release.wait()
     if fault.kind in (Kind.STALL, Kind.EIO):
         respond(listener, notice, errno.EIO if fault.kind is Kind.EIO else 0)
         return

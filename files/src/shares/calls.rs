@@ -134,6 +134,16 @@ impl Calls {
         known.threads.push((volume, threads));
     }
 
+    /// Keeps the jobs of a lost incarnation from waiting for the quarantine, which waits for them.
+    ///
+    /// They get no further locks. They also move to the front of their queues, because new jobs
+    /// that wait for the quarantine could otherwise take all threads of a share.
+    pub(crate) fn supersede_jobs(&self) {
+        for (_, threads) in &self.0.lock().threads {
+            threads.supersede_jobs();
+        }
+    }
+
     /// The volumes with any work from before this time, each with the start of its oldest.
     pub(super) fn work_before(&self, time: Instant) -> Vec<(VolumeId, Instant)> {
         let known = self.0.lock();

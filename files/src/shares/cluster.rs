@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use lease::{FileKey, Folder, PROMISES_SINCE, STORED_IDS_SINCE, Subject};
 use rpc::NearTable;
-use storage::{Cluster, ClusterLock, Term};
+use storage::{Cluster, ClusterLock, Term, Threads};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
@@ -48,6 +48,11 @@ impl NodeCluster {
 impl Cluster for NodeCluster {
     fn lock(&self, key: FileKey, frequent: bool) -> storage::Result<Box<dyn ClusterLock>> {
         let service = self.service().ok_or(storage::Error::Unavailable)?;
+        // The locks of a lost incarnation stay in quarantine until its jobs have ended. Such a job
+        // would deadlock if it asked the new incarnation for one of those locks.
+        if Threads::is_current_job_superseded() {
+            return Err(storage::Error::Unavailable);
+        }
         let (kept, asking) = (service.take_kept_lock(&key), Arc::clone(&service));
         match kept.map(Ok).or_else(|| wait_for(&self.runtime, async move { asking.lock(key, frequent).await })) {
             Some(Ok(lock)) => Ok(Box::new(TableLock { service, lock, runtime: self.runtime.clone() })),

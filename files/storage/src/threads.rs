@@ -4,6 +4,7 @@
 //! threads, which Raft needs, and each share may use only some of them.
 
 pub(crate) mod contained;
+pub(crate) mod generation;
 pub(crate) mod in_process_lock;
 pub(crate) mod inline;
 mod lanes;
@@ -21,6 +22,7 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
+use self::generation::Generation;
 use self::lanes::Lanes;
 use self::thread_pool::Job;
 
@@ -68,10 +70,18 @@ struct Queue {
     busy: usize,
     /// When a thread last finished a job, or when the first of them began.
     progress: Instant,
-    lanes: Lanes<(u64, Job)>,
+    lanes: Lanes<SubmittedJob>,
     /// When each job was submitted that has not ended, by its number.
     submitted: BTreeMap<u64, Instant>,
     last_number: u64,
+    /// The generation that a new job joins.
+    generation: Generation,
+}
+
+struct SubmittedJob {
+    number: u64,
+    generation: Generation,
+    work: Job,
 }
 
 impl Threads {
@@ -79,7 +89,9 @@ impl Threads {
     pub fn new(limit: usize) -> Threads {
         // One session leaves a quarter of the threads, so that another's request need not wait for the end of its jobs.
         let (lanes, submitted) = (Lanes::new(limit - limit / 4), BTreeMap::new());
-        Threads(Arc::new(Mutex::new(Queue { limit, busy: 0, progress: Instant::now(), lanes, submitted, last_number: 0 })))
+        let generation = Generation::default();
+        let queue = Queue { limit, busy: 0, progress: Instant::now(), lanes, submitted, last_number: 0, generation };
+        Threads(Arc::new(Mutex::new(queue)))
     }
 
     /// Runs the work once a thread is free. If the future is dropped, work that has begun goes on, and other work does not begin.
@@ -140,17 +152,31 @@ impl Threads {
         self.0.lock().submitted.first_key_value().map(|(_, at)| *at)
     }
 
+    /// Marks all unfinished jobs as superseded, and moves the queued ones ahead of later jobs.
+    #[doc(hidden)]
+    pub fn supersede_jobs(&self) {
+        let mut queue = self.0.lock();
+        std::mem::take(&mut queue.generation).supersede();
+        queue.lanes.prioritize_waiting();
+    }
+
+    /// True if this thread works for a job that [`Threads::supersede_jobs`] has marked.
+    #[doc(hidden)]
+    pub fn is_current_job_superseded() -> bool {
+        Generation::current().is_superseded()
+    }
+
     /// True if no job is left, and no clone could bring another.
     #[doc(hidden)]
     pub fn is_abandoned(&self) -> bool {
         Arc::strong_count(&self.0) == 1
     }
 
-    fn submit(&self, session: Option<SessionId>, job: Job) {
+    fn submit(&self, session: Option<SessionId>, work: Job) {
         let mut queue = self.0.lock();
         queue.last_number += 1;
-        let job = (queue.last_number, job);
-        queue.submitted.insert(job.0, Instant::now());
+        let job = SubmittedJob { number: queue.last_number, generation: queue.generation.clone(), work };
+        queue.submitted.insert(job.number, Instant::now());
         if queue.busy >= queue.limit || queue.lanes.is_full(session) || queue.busy >= RESERVED_THREADS && !take_common() {
             return queue.lanes.push(session, job);
         }
@@ -162,15 +188,15 @@ impl Threads {
         drop(queue);
         let (threads, mut next) = (self.clone(), Some((session, job)));
         thread_pool::start(Box::new(move || {
-            while let Some((session, (number, job))) = next.take() {
-                job();
-                next = threads.next_job(session, number);
+            while let Some((session, job)) = next.take() {
+                job.generation.run(job.work);
+                next = threads.next_job(session, job.number);
             }
         }));
     }
 
     /// Called after each job. With none, the thread goes back to the pool.
-    fn next_job(&self, session: Option<SessionId>, ended: u64) -> Option<(Option<SessionId>, (u64, Job))> {
+    fn next_job(&self, session: Option<SessionId>, ended: u64) -> Option<(Option<SessionId>, SubmittedJob)> {
         let mut queue = self.0.lock();
         queue.submitted.remove(&ended);
         queue.progress = Instant::now();
@@ -234,6 +260,26 @@ mod tests {
     use std::time::Duration;
 
     use super::{COMMON_THREADS_MAX, RESERVED_THREADS, THREADS_PER_SHARE_MAX, Threads};
+
+    #[tokio::test]
+    async fn superseded_jobs_are_marked_and_begin_first() {
+        let threads = Threads::new(1);
+        let ended = Arc::new(parking_lot::Mutex::new(Vec::new()));
+        let submit = |session: u64, name: &'static str| {
+            let ended = Arc::clone(&ended);
+            let work = move || ended.lock().push((name, Threads::is_current_job_superseded()));
+            threads.run_for(Some(lease::SessionId::new(session)), work)
+        };
+        let (release, gate) = std::sync::mpsc::channel::<()>();
+        let running = threads.run(move || gate.recv().map(|()| Threads::is_current_job_superseded()));
+        let (first, second) = (submit(1, "first"), submit(1, "second"));
+        threads.supersede_jobs();
+        let new = submit(2, "new");
+        release.send(()).unwrap();
+        assert_eq!(running.await, Ok(true));
+        tokio::join!(first, second, new);
+        assert_eq!(*ended.lock(), [("first", true), ("second", true), ("new", false)]);
+    }
 
     #[tokio::test]
     async fn hung_shares_keep_a_bounded_number_of_threads_and_delay_no_other_share() {

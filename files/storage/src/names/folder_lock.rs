@@ -12,6 +12,7 @@ use crate::cluster::{Cluster, ClusterLock};
 use crate::error::{Error, Result};
 use crate::mutation::Mutation;
 use crate::sys::{FlockOperation, flock};
+use crate::threads::Threads;
 use crate::threads::in_process_lock::InProcessGuard;
 use crate::threads::inline::wait_for_other;
 use crate::volume::Volume;
@@ -50,6 +51,11 @@ impl Volume {
     pub(crate) fn exclusive<'a>(&self, file: &'a impl AsFd, id: FileId, guarded: Guarded) -> Result<Exclusive<'a>> {
         let key = FileId::from_u128(xxh3_128_with_seed(&id.to_bytes(), guarded as u64));
         let cluster = self.cluster().filter(|_| self.mount().locks_in_table() && !Mutation::LocksOnlyLocally.is_on());
+        // A superseded job fails before it waits for the in-process lock. That lock's holder may be
+        // waiting for a quarantine, which ends only after this job.
+        if cluster.is_some() && Threads::is_current_job_superseded() {
+            return Err(Error::Unavailable);
+        }
         let turn = self.in_process_locks().wait(key, if cluster.is_some() { REMOTE_WAIT_MAX } else { WAIT_MAX });
         let frequent = matches!(guarded, Guarded::Names);
         let table =

@@ -17,6 +17,7 @@ use crate::metadata::stat::{Kind, Stat};
 use crate::mount::Cache;
 use crate::sys::{FileType, Statx};
 use crate::threads::CommonThread;
+use crate::threads::generation::Generation;
 use crate::volume::Volume;
 
 /// Threads that look up the entries of one listing, and the entries that are worth a thread.
@@ -41,9 +42,12 @@ impl Volume {
         let helpers: Vec<_> = (1..threads).map_while(|_| CommonThread::take()).collect();
         let mut parts = entries.chunks(entries.len().div_ceil(1 + helpers.len()).max(ENTRIES_PER_THREAD_MIN));
         let first = parts.next().unwrap_or_default();
+        // The helpers join this job's generation, because the job waits for them.
+        let generation = Generation::current();
+        let help = |part| generation.run(|| look_at(part));
         thread::scope(|scope| {
             let others: Vec<_> =
-                parts.map(|part| thread::Builder::new().spawn_scoped(scope, || look_at(part)).map_err(|_| part)).collect();
+                parts.map(|part| thread::Builder::new().spawn_scoped(scope, move || help(part)).map_err(|_| part)).collect();
             let mut found = look_at(first);
             for other in others {
                 found.extend(

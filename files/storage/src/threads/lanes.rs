@@ -14,11 +14,19 @@ pub(super) struct Lanes<J> {
     waiting: BTreeMap<Session, VecDeque<J>>,
     /// The sessions that have waiting jobs, the next one first.
     turns: VecDeque<Session>,
+    /// These jobs begin before all others, even if their sessions' lanes are full.
+    prioritized: VecDeque<(Session, J)>,
 }
 
 impl<J> Lanes<J> {
     pub(super) fn new(running_max: usize) -> Lanes<J> {
-        Lanes { running_max, running: BTreeMap::new(), waiting: BTreeMap::new(), turns: VecDeque::new() }
+        Lanes {
+            running_max,
+            running: BTreeMap::new(),
+            waiting: BTreeMap::new(),
+            turns: VecDeque::new(),
+            prioritized: VecDeque::new(),
+        }
     }
 
     pub(super) fn is_full(&self, session: Session) -> bool {
@@ -43,9 +51,25 @@ impl<J> Lanes<J> {
         }
     }
 
-    /// Takes the oldest job of the session whose turn it is, and counts it as running.
+    /// Puts the jobs that wait now ahead of all later ones.
+    pub(super) fn prioritize_waiting(&mut self) {
+        while let Some(job) = self.pop_job_at(0) {
+            self.prioritized.push_back(job);
+        }
+    }
+
+    /// Takes the next job, prioritized ones first, and counts it as running.
     pub(super) fn begin_next(&mut self) -> Option<(Session, J)> {
-        let place = self.turns.iter().position(|session| !self.is_full(*session))?;
+        let (session, job) = self.prioritized.pop_front().or_else(|| {
+            let place = self.turns.iter().position(|session| !self.is_full(*session))?;
+            self.pop_job_at(place)
+        })?;
+        self.begin(session);
+        Some((session, job))
+    }
+
+    /// Takes the oldest job of the session at this place in `turns`.
+    fn pop_job_at(&mut self, place: usize) -> Option<(Session, J)> {
         let session = self.turns.remove(place)?;
         let queue = self.waiting.get_mut(&session)?;
         let job = queue.pop_front()?;
@@ -54,7 +78,6 @@ impl<J> Lanes<J> {
         } else {
             self.turns.push_back(session);
         }
-        self.begin(session);
         Some((session, job))
     }
 }

@@ -1,0 +1,58 @@
+"""Checks that a quarantine ends with the last job of the lost incarnation (docs/losses.md)."""
+
+import threading
+from functools import partial
+
+from harness import mounts
+from harness.host import until
+from harness.machines import NODES
+from harness.raw_smb import MAY_DELETE, NEW, RENAME, SET, Returning, Smb, new_name, setting
+from history.lab import HOSTS, Lab
+from once.tracer import Fault, Kind, Trace, Tracer
+
+# The leader must not fence the node, because that would end the quarantine too.
+FAILING_FENCE = '[fence]\ncommand = ["/bin/false", "{node}"]\n'
+
+
+def begin_new_incarnation_of_n2(lab: Lab) -> None:
+    """Blocks n2's renewals until its incarnation expires. The leader can still reach n2."""
+    with lab.dropping(2, ["output"], [HOSTS[0], HOSTS[2]], ("7100",)):
+        until("the files of n2 are in quarantine", lambda: lab.status().get("fences"))
+    # A logon succeeds only once n2 has its new incarnation.
+    Returning("plain", HOSTS[1]).connected()
+
+
+def check_a_request_of_a_lost_incarnation_does_not_wait_for_its_own_quarantine() -> None:
+    """The first rename hangs while it holds the folder's lock, and the second waits for it.
+
+    The lock is in quarantine until both have ended. So the second must not ask the table for it.
+    """
+    with Lab(lambda _: mounts.fuse()) as lab:
+        tracer = Tracer(lab.own)
+        lab.through = tracer.launcher
+        for node in NODES:
+            lab.config(node).write_text(lab.config(node).read_text() + FAILING_FENCE)
+        lab.serve(["plain"])
+        lab.await_fences("the leader runs /bin/false")
+        if lab.leader() == 2:
+            lab.insist("leader", "transfer", "--to", "n1")
+        first, second, third = (Smb("alice", "plain", HOSTS[1]) for _ in range(3))
+        first.make_folder("folder")
+        first_file = first.open("folder/first", MAY_DELETE, NEW)
+        second_file = second.open("folder/second", MAY_DELETE, NEW)
+
+        release = threading.Event()
+        lab.callback(release.set)
+        stall = Fault(Kind.STALL, point=0, release=release)
+        trace = tracer.trace = Trace(lab.running[2].pid, lab.root / "plain/folder", "", stall, lambda: None)
+        first.send(SET, setting(first_file, RENAME, new_name("folder/new-first", replace=False)))
+        until("the first rename hangs", lambda: trace.injector)
+        second.send(SET, setting(second_file, RENAME, new_name("folder/new-second", replace=False)))
+        # This write gives the second rename time to reach the lock.
+        third.put("elsewhere")
+        begin_new_incarnation_of_n2(lab)
+        release.set()
+
+        until("the quarantine has ended", lambda: not lab.status().get("fences"))
+        for host in HOSTS:
+            Returning("plain", host).surely(partial(Smb.put, path=f"folder/through-{host}"))
