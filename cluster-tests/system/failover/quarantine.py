@@ -4,7 +4,8 @@ import threading
 from functools import partial
 
 from harness import mounts
-from harness.host import until
+from harness.forms import Forms
+from harness.host import has, until
 from harness.machines import NODES
 from harness.raw_smb import MAY_DELETE, NEW, RENAME, SET, Returning, Smb, new_name, setting
 from history.lab import HOSTS, Lab
@@ -20,6 +21,17 @@ def begin_new_incarnation_of_n2(lab: Lab) -> None:
         until("the files of n2 are in quarantine", lambda: lab.status().get("fences"))
     # A logon succeeds only once n2 has its new incarnation.
     Returning("plain", HOSTS[1]).connected()
+
+
+def page_of_drained_n2(lab: Lab) -> str:
+    lab.do("web", "enable")
+    lab.do("user", "add", "ann", "groups=administrators")
+    lab.do("node", "drain", "n2")
+    web = Forms(HOSTS[0])
+    until("ann logs on", lambda: web.log_on("ann"))
+    until("n2 is drained", lambda: web.send("/nodes?name=n2") == 200 and "n2 is drained" in web.text)
+    lab.do("node", "resume", "n2")
+    return web.text
 
 
 def check_a_request_of_a_lost_incarnation_does_not_wait_for_its_own_quarantine() -> None:
@@ -51,6 +63,8 @@ def check_a_request_of_a_lost_incarnation_does_not_wait_for_its_own_quarantine()
         # This write gives the second rename time to reach the lock.
         third.put("elsewhere")
         begin_new_incarnation_of_n2(lab)
+        has(lab.ask("share", "why", "plain/folder/first", "--user", "alice"), "is in quarantine")
+        has(page_of_drained_n2(lab), "Do not stop it yet, because files wait for its calls")
         release.set()
 
         until("the quarantine has ended", lambda: not lab.status().get("fences"))

@@ -1,7 +1,7 @@
 //! Lists a folder: first the names, and then the attributes of the names that fit into a reply.
 
 use identity::Token;
-use storage::Window;
+use storage::{Threads, Window};
 use tenure_boxed::boxed;
 
 use super::{Entry, FileType, Inode, InodeAttributes};
@@ -45,6 +45,7 @@ impl Inode {
         let turn = caller.listing_turn(&self.share).await?;
         let listed = self.run(caller, Cost::Long, move |folder, token| {
             let look = |name: &Name| {
+                Threads::refuse_superseded_job()?;
                 if let Some(attributes) = folder.list_unopened(name, by_id)? {
                     return Ok(attributes);
                 }

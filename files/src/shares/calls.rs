@@ -136,8 +136,8 @@ impl Calls {
 
     /// Keeps the jobs of a lost incarnation from waiting for the quarantine, which waits for them.
     ///
-    /// They get no further locks. They also move to the front of their queues, because new jobs
-    /// that wait for the quarantine could otherwise take all threads of a share.
+    /// They get no further locks, and their searches end early. They also move to the front of
+    /// their queues, because new jobs that wait for the quarantine could take all threads.
     pub(crate) fn supersede_jobs(&self) {
         for (_, threads) in &self.0.lock().threads {
             threads.supersede_jobs();

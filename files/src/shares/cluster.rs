@@ -50,9 +50,7 @@ impl Cluster for NodeCluster {
         let service = self.service().ok_or(storage::Error::Unavailable)?;
         // The locks of a lost incarnation stay in quarantine until its jobs have ended. Such a job
         // would deadlock if it asked the new incarnation for one of those locks.
-        if Threads::is_current_job_superseded() {
-            return Err(storage::Error::Unavailable);
-        }
+        Threads::refuse_superseded_job()?;
         let (kept, asking) = (service.take_kept_lock(&key), Arc::clone(&service));
         match kept.map(Ok).or_else(|| wait_for(&self.runtime, async move { asking.lock(key, frequent).await })) {
             Some(Ok(lock)) => Ok(Box::new(TableLock { service, lock, runtime: self.runtime.clone() })),

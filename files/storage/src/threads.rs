@@ -25,6 +25,7 @@ use tokio::sync::oneshot;
 use self::generation::Generation;
 use self::lanes::Lanes;
 use self::thread_pool::Job;
+use crate::error::{Error, Result};
 
 /// Threads that the clients of one share use at a time. Further work waits in a queue.
 pub const THREADS_PER_SHARE_MAX: usize = 64;
@@ -160,10 +161,16 @@ impl Threads {
         queue.lanes.prioritize_waiting();
     }
 
-    /// True if this thread works for a job that [`Threads::supersede_jobs`] has marked.
+    /// Checks that this thread's job may go on.
+    ///
+    /// A quarantine waits for superseded jobs. So a job calls this before it waits for a lock, and
+    /// for each entry of a long search or listing.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] if [`Threads::supersede_jobs`] has marked the job.
     #[doc(hidden)]
-    pub fn is_current_job_superseded() -> bool {
-        Generation::current().is_superseded()
+    pub fn refuse_superseded_job() -> Result<()> {
+        if Generation::current().is_superseded() { Err(Error::Unavailable) } else { Ok(()) }
     }
 
     /// True if no job is left, and no clone could bring another.
@@ -267,11 +274,11 @@ mod tests {
         let ended = Arc::new(parking_lot::Mutex::new(Vec::new()));
         let submit = |session: u64, name: &'static str| {
             let ended = Arc::clone(&ended);
-            let work = move || ended.lock().push((name, Threads::is_current_job_superseded()));
+            let work = move || ended.lock().push((name, Threads::refuse_superseded_job().is_err()));
             threads.run_for(Some(lease::SessionId::new(session)), work)
         };
         let (release, gate) = std::sync::mpsc::channel::<()>();
-        let running = threads.run(move || gate.recv().map(|()| Threads::is_current_job_superseded()));
+        let running = threads.run(move || gate.recv().map(|()| Threads::refuse_superseded_job().is_err()));
         let (first, second) = (submit(1, "first"), submit(1, "second"));
         threads.supersede_jobs();
         let new = submit(2, "new");

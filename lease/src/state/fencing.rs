@@ -153,6 +153,12 @@ impl State {
         !quarantined.is_empty() && scopes().iter().any(has)
     }
 
+    /// True if the file itself is in quarantine. It does not look at the file's folder.
+    #[doc(hidden)]
+    pub fn is_file_quarantined(&self, file: &FileKey) -> bool {
+        self.is_quarantined(|| Scope::of_file(file, None))
+    }
+
     pub(crate) fn awaits_fence(&self, line: &File, parked: &Parked) -> bool {
         self.is_quarantined(|| Scope::of_parked(line, parked))
     }

@@ -13,6 +13,7 @@ use crate::names::name::Name;
 use crate::names::object::Object;
 use crate::names::path::SmbPath;
 use crate::sys::{self, FileType};
+use crate::threads::Threads;
 use crate::volume::Volume;
 
 /// How long the node searches for a file whose record is wrong.
@@ -44,6 +45,7 @@ impl Volume {
     ) -> Result<Option<(SmbPath, Object)>> {
         let mut folders = VecDeque::from([(Rc::new(top.clone()), None)]);
         while let Some((above, name)) = folders.pop_front().filter(|_| Instant::now() < until) {
+            Threads::refuse_superseded_job()?;
             // Waiting folders share their parent's path, because a path can have 2,000 names.
             let path = name.map_or_else(|| Rc::clone(&above), |name| Rc::new(above.join(&name)));
             let folder = match self.walk(path.names(), false, |_| Ok(())) {

@@ -53,8 +53,8 @@ impl Volume {
         let cluster = self.cluster().filter(|_| self.mount().locks_in_table() && !Mutation::LocksOnlyLocally.is_on());
         // A superseded job fails before it waits for the in-process lock. That lock's holder may be
         // waiting for a quarantine, which ends only after this job.
-        if cluster.is_some() && Threads::is_current_job_superseded() {
-            return Err(Error::Unavailable);
+        if cluster.is_some() {
+            Threads::refuse_superseded_job()?;
         }
         let turn = self.in_process_locks().wait(key, if cluster.is_some() { REMOTE_WAIT_MAX } else { WAIT_MAX });
         let frequent = matches!(guarded, Guarded::Names);

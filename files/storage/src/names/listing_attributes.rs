@@ -16,8 +16,8 @@ use crate::metadata::identity;
 use crate::metadata::stat::{Kind, Stat};
 use crate::mount::Cache;
 use crate::sys::{FileType, Statx};
-use crate::threads::CommonThread;
 use crate::threads::generation::Generation;
+use crate::threads::{CommonThread, Threads};
 use crate::volume::Volume;
 
 /// Threads that look up the entries of one listing, and the entries that are worth a thread.
@@ -72,6 +72,7 @@ pub(crate) fn look_at_first(
 impl Listed {
     /// The entry, if it is still there and clients may see it. `term` is that of the folder's promise when the name was found.
     pub(crate) fn look_at(&self, folder: &Handle, term: Option<Term>, shows_specials: bool) -> Result<Option<Entry>> {
+        Threads::refuse_superseded_job()?;
         let (volume, name) = (&folder.volume, &self.name);
         let caches = volume.mount().caches();
         // Reading the folder has refreshed what a daemon caches of its entries.

@@ -23,6 +23,7 @@ use crate::metadata::stat::{Kind, time_of};
 use crate::metadata::unix::UnixRights;
 use crate::metadata::{identity, xattr};
 use crate::sys::{FileType, Statx};
+use crate::threads::Threads;
 use crate::volume::Volume;
 
 /// The SID S-1-9-1-2. A folder is a bin if its security descriptor has this group, so a bin stays private under any name.
@@ -215,6 +216,7 @@ impl Handle {
         let mut contents = BinContents { is_old, rest_after, ..BinContents::default() };
         let count = entries.len().max(1);
         for name in entries {
+            Threads::refuse_superseded_job()?;
             match contents.add(&folder, name, age) {
                 // The bin's user has restored or deleted the entry meanwhile.
                 Ok(()) | Err(Error::NotFound | Error::PathNotFound) => {}

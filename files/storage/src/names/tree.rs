@@ -11,6 +11,7 @@ use super::name::Name;
 use crate::error::Result;
 use crate::mount::Mount;
 use crate::sys::{self, FileType};
+use crate::threads::Threads;
 
 /// Shows each entry below `top`: its folder, its name, and the bytes that its path has more than that of `top`. Symbolic links are not followed.
 pub(crate) fn walk(
@@ -20,6 +21,7 @@ pub(crate) fn walk(
 ) -> Result<()> {
     let mut open = vec![(sys::list(top)?, 0)];
     while let Some((folder, above)) = open.last_mut() {
+        Threads::refuse_superseded_job()?;
         let Some(entry) = folder.next().transpose()? else {
             open.pop();
             continue;

@@ -13,6 +13,7 @@ use crate::handle::Handle;
 use crate::metadata::identity;
 use crate::metadata::stat::Kind;
 use crate::sys::{FileType, Statx, list_owned};
+use crate::threads::Threads;
 use crate::volume::Volume;
 
 const STICKY: u32 = 0o1000;
@@ -125,6 +126,7 @@ impl Volume {
         let (directory, _) = self.directory(folder.names())?;
         let mut files = Vec::new();
         for name in directory.names()? {
+            Threads::refuse_superseded_job()?;
             let name = name?;
             let opened = match identity::facts_at(&directory, &name) {
                 Ok(facts) if looks_unfinished(&facts) => self.open_for_request(&folder.join(&name), Case::Exact),

@@ -37,3 +37,27 @@ impl Generation {
         self.is_superseded.load(Ordering::SeqCst)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Generation;
+    use crate::{Attributes, Error, Kind, Listing, Pattern, SmbPath, Threads, Volume};
+
+    #[test]
+    fn a_listing_ends_once_its_job_is_superseded() {
+        let host = tempfile::tempdir().unwrap();
+        let volume = Volume::open(host.path(), lease::VolumeId::new(1)).unwrap();
+        for name in ["a1", "a2"] {
+            volume.create_new(&SmbPath::parse(name).unwrap(), Kind::File, Attributes::default()).unwrap();
+        }
+        let folder = volume.open_existing(&SmbPath::default()).unwrap();
+        let mut listing = Listing::new(Pattern::parse("a*").unwrap());
+        let generation = Generation::default();
+        generation.run(|| {
+            assert_eq!(listing.next_entry(&folder).unwrap().unwrap().name, "a1");
+            generation.supersede();
+            assert_eq!(listing.next_entry(&folder), Err(Error::Unavailable));
+        });
+        assert_eq!(Threads::refuse_superseded_job(), Ok(()), "the thread's next job is not affected");
+    }
+}

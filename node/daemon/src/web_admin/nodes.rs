@@ -68,6 +68,9 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
         _ if is_needed == Some(true) => {
             ("bad", format!("{name} is drained. Do not stop it, because the cluster would lose its majority."))
         }
+        _ if report.fences.iter().any(|fence| fence.node == name) => {
+            ("bad", format!("{name} is drained. Do not stop it yet, because files wait for its calls to the storage."))
+        }
         Some(0) => ("good", format!("{name} is drained, and has no client. You can stop it now.")),
         Some(left) => {
             let left = count(*left, "client");

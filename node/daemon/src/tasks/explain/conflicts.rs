@@ -12,6 +12,9 @@ use crate::catalog::CatalogNode;
 /// The rights with which an open's share mode counts (MS-FSA 2.1.5.1.2.2).
 const DATA_ACCESS: u32 = Access::READ_DATA | Access::EXECUTE | Access::WRITE_DATA | Access::APPEND_DATA | Access::DELETE;
 
+const IN_QUARANTINE: &str = "The file is in quarantine, because a node that has lost it may still change it. Every open waits until \
+    that node's calls to the storage have returned, or it is fenced.";
+
 /// An open whose share mode forbids an action. One that is surely in use comes first.
 fn conflicting_open<'a>(file: &'a FileInfo, action: &str) -> Option<&'a OpenInfo> {
     let needed = match action {
@@ -67,17 +70,31 @@ async fn described(accounts: Accounts<'_>, open: &OpenInfo) -> String {
     format!("open {} of {user}{state}", open.id)
 }
 
+fn overrule(verdict: &mut pb::AccessVerdict, word: &str, cause: &str, reason: String) {
+    word.clone_into(&mut verdict.verdict);
+    cause.clone_into(&mut verdict.cause);
+    verdict.reason = reason;
+}
+
 impl CatalogNode {
-    /// Changes each verdict that an open or a lock restricts further.
+    /// Changes each verdict that a quarantine, an open or a lock restricts further.
     pub(super) async fn apply_conflicts(
         &self,
         accounts: Accounts<'_>,
         file: FileKey,
         verdicts: &mut [pb::AccessVerdict],
     ) -> Result<(), Status> {
-        let read =
-            move |state: &lease::State| Some((state.file_info(&file)?, state.locks_on(&file), state.is_kept_from_all(&file)));
-        let found = self.coordinator.read(Consistency::Stale, read).await.map_err(|why| rpc::status::unavailable(&why))?;
+        let read = move |state: &lease::State| {
+            let found = state.file_info(&file).map(|info| (info, state.locks_on(&file), state.is_kept_from_all(&file)));
+            (state.is_file_quarantined(&file), found)
+        };
+        let (is_quarantined, found) =
+            self.coordinator.read(Consistency::Stale, read).await.map_err(|why| rpc::status::unavailable(&why))?;
+        if is_quarantined {
+            for verdict in verdicts.iter_mut().filter(|verdict| verdict.verdict != "no") {
+                overrule(verdict, "no", "quarantine", IN_QUARANTINE.to_owned());
+            }
+        }
         let Some((file, locks, is_kept)) = found else { return Ok(()) };
         for verdict in verdicts.iter_mut().filter(|verdict| verdict.verdict != "no") {
             let action = verdict.action.as_str();
@@ -105,9 +122,7 @@ impl CatalogNode {
             } else {
                 continue;
             };
-            word.clone_into(&mut verdict.verdict);
-            cause.clone_into(&mut verdict.cause);
-            verdict.reason = reason;
+            overrule(verdict, word, cause, reason);
         }
         Ok(())
     }
