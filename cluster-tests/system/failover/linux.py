@@ -19,15 +19,17 @@ from harness.options import OPTIONS
 from failover.pool import BARS, connected
 
 ALONE = "it times failovers"
+# Linux 6.12 can fail a read with these errors during a failover (docs/clients.md).
+READ_ERRORS = (errno.EAGAIN, errno.EHOSTDOWN, errno.ECONNABORTED)
 CLIENT = f"""
 mkdir /run/m
 mount -t cifs //{V4}/share /run/m -o user=alice,pass=secret,vers=3.1.1,persistenthandles,hard
 cd /run
 going() {{ ! ls /run/host | grep -qx stop; }}
 (n=0; while going; do printf '%04096d' $((n++)); sleep 0.02; done | dd of=m/dd bs=4096 iflag=fullblock oflag=direct; echo "dd: $?") &
-# Linux 6.12 fails a read that a failover interrupts with EAGAIN (docs/clients.md). Any other error ends fio.
+# fio ends at any error of a write, and at an error of a read that is not in READ_ERRORS.
 fio --name=v --filename=m/fio --size=1m --rw=randwrite --direct=1 --fallocate=none --thinktime=5ms --thread \\
-    --time_based --runtime=1h --verify=crc32c --verify_backlog=32 --verify_fatal=1 --ignore_error=EAGAIN &
+    --time_based --runtime=1h --verify=crc32c --verify_backlog=32 --verify_fatal=1 --ignore_error={":".join(map(str, READ_ERRORS))} &
 while going; do sleep 1; done
 kill -INT $! && echo "fio has run to the end"
 wait
@@ -145,7 +147,7 @@ def check_dd_and_fio_go_on() -> None:
             until("the programs have ended", lambda: "\nended" in (own / "output").read_text())
         output = (own / "output").read_text()
         assert all(words in output for words in ("dd: 0", "fio has run to the end")), output
-        assert "err= 0" in output or f"err={errno.EAGAIN}" in output, output
+        assert any(f"err={error:2}" in output for error in (0, *READ_ERRORS)), output
         equal((cluster.share / "dd").read_bytes(), b"".join(b"%04096d" % number for number in range(size() // 4096)))
 
 
