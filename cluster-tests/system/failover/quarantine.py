@@ -7,7 +7,16 @@ from harness import mounts
 from harness.forms import Forms
 from harness.host import has, until
 from harness.machines import NODES
-from harness.raw_smb import MAY_DELETE, NEW, RENAME, SET, Returning, Smb, new_name, setting
+from harness.raw_smb import (
+    MAY_DELETE,
+    NEW,
+    RENAME,
+    SET,
+    Returning,
+    Smb,
+    new_name,
+    setting,
+)
 from history.lab import HOSTS, Lab
 from once.tracer import Fault, Kind, Trace, Tracer
 
