@@ -3,7 +3,7 @@
 //! ```text
 //! cargo run --release -p cluster-tests --example sim -- --seeds 0..1000 --demand
 //! cargo run --release -p cluster-tests --example sim -- --seed 17 --trace
-//! cargo run --release -p cluster-tests --features mutations --example sim -- --mutations --seeds 0..500
+//! cargo run --release -p cluster-tests --features mutations --example sim -- --mutations --seeds 0..2000
 //! ```
 
 use std::backtrace::Backtrace;

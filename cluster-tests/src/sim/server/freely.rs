@@ -107,6 +107,11 @@ impl Server {
         self.world.tell(|judge| {
             let verdict = judge.witness.uses((self.id, incarnation), open, writes);
             judge.rule_timely(verdict);
+            // The table stops waiting for a silent server after `FREE_USE`. A rival is seldom there
+            // at that very moment, so a late use counts as a violation by itself.
+            if within.is_zero() {
+                judge.rule_timely(Err(format!("free use: {} uses {open} after its time has run out", self.id)));
+            }
         });
         if writes {
             tokio::spawn(Arc::clone(self).write(incarnation, (session, open), (connection, tag), within));
