@@ -15,12 +15,14 @@ mod promises;
 mod sessions;
 mod stranded;
 
+use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use lease::{AddressOffer, Command, Custodian, Incarnation, IntentCounts, MACS_SINCE, ServerId};
+use lease::{AddressOffer, Command, Custodian, FileKey, Incarnation, IntentCounts, MACS_SINCE, ServerId};
+use parking_lot::Mutex;
 use rpc::NearTable;
 use tenure_boxed::boxed;
 use tenure_sdk::{Attached, ClientError, Fence, Server, ServerOptions};
@@ -69,6 +71,8 @@ pub struct Service {
     /// Which node the service is attached to.
     attachment: watch::Receiver<Option<Attached>>,
     reports: Arc<Semaphore>,
+    /// The files that the service has deleted, until the table has answered their reports.
+    unreported_deletions: Arc<Mutex<BTreeSet<FileKey>>>,
     connection_last: AtomicU64,
     /// Nothing is changed any more.
     stops: AtomicBool,
@@ -116,6 +120,7 @@ impl Service {
             closes: closes::Closes::default(),
             attachment,
             reports,
+            unreported_deletions: Arc::default(),
             connection_last,
             stops,
         });

@@ -1,10 +1,12 @@
 //! Custody: the table lends a folder to one SMB server, which then answers requests about files in it before the log has them.
 
+mod borrower;
 mod custodian;
 mod firm;
 
 use std::fmt;
 
+pub use borrower::{Borrower, StandingChange};
 pub use custodian::{Custodian, CustodyAction, CustodyCounts, FolderStatus};
 pub(crate) use firm::Sealer;
 pub use firm::{EarlyCommand, EarlyNames, SEALED_ID_BITS, Seal};

@@ -35,11 +35,11 @@ pub use command::{
     Access, AppInstance, AppInstanceVersion, Command, Delegation, Disposition, DurableRequest, Entry, ForeignAccess, LeaseRequest,
     LeaseRequestV2, NfsLock, NfsOwner, NfsUnlock, Open, Operation, Reconnect, Request, Share,
 };
+#[doc(hidden)]
+pub use custody::{Borrower, EarlyCommand, EarlyNames, SEALED_ID_BITS, Seal, StandingChange};
 pub use custody::{
     Custodian, CustodyAction, CustodyChange, CustodyCommand, CustodyCounts, EarlyGrant, EarlyOpen, Folder, FolderStatus,
 };
-#[doc(hidden)]
-pub use custody::{EarlyCommand, EarlyNames, SEALED_ID_BITS, Seal};
 pub use effect::{Break, Effect, OplockBreak, Recall, Route};
 #[doc(hidden)]
 pub use failover::FailoverCommand;

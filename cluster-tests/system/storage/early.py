@@ -6,6 +6,7 @@ import struct
 import sys
 import time
 import uuid
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
@@ -25,6 +26,7 @@ from harness.kinds import serving
 from harness.machines import NODES
 from harness.raw import outcome
 from harness.raw_smb import (
+    DELETE_ON_CLOSE,
     DISPOSITION,
     MAY_DELETE,
     MAY_READ,
@@ -91,6 +93,36 @@ def check_small_files_need_no_log(nodes: Cluster) -> None:
         return nodes.metric(1, "applied_index") - before <= 3
 
     until("a round of small files leaves the log alone", is_quiet)
+
+
+def check_deletions_are_early_again_once_a_folder_has_lost_its_lease(nodes: Cluster) -> None:
+    """Linux 6.12 lists a folder under a lease before `rm -rf` empties it."""
+    client = raw_client(nodes, 1)
+
+    def delete_in_compound(path: str) -> None:
+        equal(client.change_name(path), "OK")
+
+    def delete_on_close(path: str) -> None:
+        client.close(client.open(path, MAY_DELETE, options=DELETE_ON_CLOSE))
+
+    def is_early(delete: Callable[[str], None]) -> bool:
+        name = str(uuid.uuid4())
+        client.make_folder(name)
+        paths = [f"{name}/{number}" for number in range(20)]
+        for path in paths:
+            client.put(path)
+        until("the node has returned its folders", lambda: nodes.metric(1, "folders_in_custody") == 0)
+        listing = client.open(name, contexts={b"RqLs": durable_lease(R | H)[b"RqLs"]}, options=FOLDER)
+        before = nodes.metric(1, "early_opens_total")
+        delete(paths[0])
+        client.close(listing)
+        for path in paths[1:]:
+            delete(path)
+        # The close of the listing can reach the log as late as with the second deletion.
+        return nodes.metric(1, "early_opens_total") - before >= len(paths) - 2
+
+    for delete in (delete_in_compound, delete_on_close):
+        until(f"the node answers the further deletions early ({delete.__name__})", partial(is_early, delete))
 
 
 def check_others_meet_an_early_open(nodes: Cluster) -> None:

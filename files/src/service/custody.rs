@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{
-    CUSTODY_SINCE, Command, CustodyCommand, FIRM_CUSTODY_SINCE, FileKey, Folder, FolderStatus, ForeignAccess, Intent, NewName,
-    OpenId, Outcome, Seal, SessionId, State, VolumeId,
+    Borrower, CUSTODY_SINCE, Command, CustodyCommand, FIRM_CUSTODY_SINCE, FileKey, Folder, FolderStatus, ForeignAccess, Intent,
+    NewName, OpenId, Outcome, Seal, SessionId, StandingChange, State, VolumeId,
 };
 use storage::Kind;
 use tenure_sdk::{CallError, Opened};
@@ -61,8 +61,8 @@ impl Service {
 
     /// Answers an open without the log. None if the log has to decide.
     pub(crate) async fn open_early(&self, open: lease::Open) -> Option<OpenedEarly> {
-        let near = self.near.as_ref().filter(|near| near.rule_level() >= CUSTODY_SINCE)?;
-        let (folder, server, open) = (Folder::beside(&open.file, open.parent?), self.table.id(), Arc::new(open));
+        self.near.as_ref().filter(|near| near.rule_level() >= CUSTODY_SINCE)?;
+        let (folder, open) = (Folder::beside(&open.file, open.parent?), Arc::new(open));
         let status = self.folder_status(folder).filter(|status| *status != FolderStatus::Unavailable)?;
         if status == FolderStatus::Held
             && let Some(early) = self.grant_early(Arc::clone(&open)).await
@@ -72,7 +72,7 @@ impl Service {
         // The open would wait for one entry anyway, and its close then needs none.
         let asked = Arc::clone(&open);
         if self.has_firm_custody() {
-            let request = near.read(move |state| state.borrow_request_for(&asked, server)).await?.1?;
+            let request = self.read_as_borrower(move |state, borrower| state.borrow_request_for(&asked, borrower)).await??;
             self.borrow(folder, self.table.call_early(request)).await;
         } else {
             self.borrow_by_old_rules(folder, move |state| state.early_grant(&asked).is_some()).await?;
@@ -95,6 +95,20 @@ impl Service {
 
     fn folder_status(&self, folder: Folder) -> Option<FolderStatus> {
         self.table.with_custodian(|custodian, now| custodian.status(folder, now))
+    }
+
+    /// Reads the node's copy of the table, to find out whether a request for a folder would succeed.
+    async fn read_as_borrower<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&State, &Borrower<'_>) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (server, table, deletions) = (self.table.id(), self.table.clone(), Arc::clone(&self.unreported_deletions));
+        let has_ended = move |change: StandingChange<'_>| match change {
+            StandingChange::Intent(request) => table.has_settled(request),
+            StandingChange::Deletion(file) => deletions.lock().contains(file),
+        };
+        let read = move |state: &State| read(state, &Borrower::after_changes(server, &has_ended));
+        self.near.as_ref()?.read(read).await.map(|(_, found)| found)
     }
 
     /// Sends the `request` for a folder.
@@ -127,9 +141,11 @@ impl Service {
         if !self.has_firm_custody() {
             return self.borrow_by_old_rules(folder, |_| true).await;
         }
-        let (near, server) = (self.near.as_ref()?, self.table.id());
-        let request = move |state: &State| state.is_unleased(folder).then(|| state.borrow_request(folder, &entry, true, server));
-        if let Some(request) = near.read(request).await?.1? {
+        let near = self.near.as_ref()?;
+        let request = self.read_as_borrower(move |state, borrower| {
+            state.is_unleased(folder).then(|| state.borrow_request(folder, &entry, true, borrower))
+        });
+        if let Some(request) = request.await?? {
             self.borrow(folder, self.table.call_early(request)).await;
         }
         let (index, allows) =

@@ -7,7 +7,7 @@ use super::Step;
 use super::open::parent_key;
 use crate::caching::Caching;
 use crate::command::{Access, Open};
-use crate::custody::{EarlyCommand, EarlyGrant, EarlyNames, Folder, SEALED_ID_BITS, Sealer};
+use crate::custody::{Borrower, EarlyCommand, EarlyGrant, EarlyNames, Folder, SEALED_ID_BITS, Sealer};
 use crate::id::{ClientGuid, RequestId, ServerId};
 use crate::levels::{FIRM_CUSTODY_SINCE, STRANDED_OPENS_SINCE};
 use crate::limits::{CLIENTS_PER_CUSTODY_MAX, DURABLE_TIMEOUT_MAX};
@@ -20,10 +20,10 @@ impl State {
     /// The request after which a server could answer this open early. None if the server needs no
     /// such request, or if the log has to decide the open anyway.
     #[doc(hidden)]
-    pub fn borrow_request_for(&self, open: &Open, server: ServerId) -> Option<EarlyCommand> {
-        let folder = Folder::beside(&open.file, open.parent?);
+    pub fn borrow_request_for(&self, open: &Open, borrower: &Borrower<'_>) -> Option<EarlyCommand> {
+        let (folder, server) = (Folder::beside(&open.file, open.parent?), borrower.server);
         let grant = self.firm_grant(self.grant_for_only_open(open)?)?;
-        let request = self.borrow_request(folder, &open.name, open.may_change(), server);
+        let request = self.borrow_request(folder, &open.name, open.may_change(), borrower);
         let may_reclaim = self.has_to_name_reclaimer(&grant, server);
         let may_repeat = self.has_to_name_repeater(&grant, server);
         if !may_reclaim && !may_repeat {
@@ -142,7 +142,7 @@ impl Step<'_> {
         if self.state.custody(folder).is_some_and(|custody| custody.is_of(request) && custody.until.is_none()) {
             self.state.edit_firm(folder, |firm| firm.for_changes |= for_changes);
             Ok(Outcome::Noted)
-        } else if self.state.would_lend_firmly(folder, request.server) {
+        } else if self.state.would_lend_firmly(folder, &Borrower::new(request.server)) {
             Ok(self.lend_folder(request, folder, Some(Firm::new(Arc::clone(path), for_changes))))
         } else {
             Err(Rejection::FileNotAvailable)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::command::{Access, Disposition, Open, Share};
-use crate::custody::Folder;
+use crate::custody::{Borrower, Folder};
 use crate::id::{FileId, FileKey, Incarnation, OpenId, RequestId, ServerId, VolumeId};
 use crate::levels::CUSTODY_SINCE;
 use crate::limits::{LENT_FOLDERS_MAX, OPENS_PER_CUSTODY};
@@ -95,11 +95,13 @@ impl State {
 
     /// True if the table would lend the folder to this server now.
     pub fn would_lend(&self, folder: Folder, server: ServerId) -> bool {
-        self.file(&folder.key()).is_none_or(|file| file.holds().is_empty()) && self.would_lend_beside_leases(folder, server)
+        self.file(&folder.key()).is_none_or(|file| file.holds().is_empty())
+            && self.would_lend_beside_leases(folder, &Borrower::new(server))
     }
 
-    pub(super) fn would_lend_beside_leases(&self, folder: Folder, server: ServerId) -> bool {
-        let key = folder.key();
+    pub(super) fn would_lend_beside_leases(&self, folder: Folder, borrower: &Borrower<'_>) -> bool {
+        let (key, server) = (folder.key(), borrower.server);
+        let mut changes = self.intents_with(key.behind(), Role::Changing);
         let guarded = |file: &File| file.tally().conflicts(ENTERS.0, ENTERS.1);
         let server_of =
             |hash, open| self.session(self.file_of_open(open, hash)?.open(open)?.session?).map(|known| known.route.server);
@@ -108,7 +110,7 @@ impl State {
             && !self.lent.contains_key(&folder)
             && self.server(server).is_some_and(|known| known.uses_freely)
             && !self.file(&key).is_some_and(guarded)
-            && !self.has_role(&key, Role::Changing)
+            && changes.all(|(_, granted)| granted.as_standing_change().is_some_and(borrower.has_ended))
             && !self.has_role(&key, Role::Held)
             && !self.is_quarantined(|| Scope::of_file(&key, Some(folder.id)))
             && !self.promises_forbid_loan(folder, server)

@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::custody::{ENTERS, OPENS_LOOKED_AT};
 use crate::caching::Caching;
 use crate::command::{Access, Disposition, Open, Share};
-use crate::custody::{EarlyCommand, Folder};
+use crate::custody::{Borrower, EarlyCommand, Folder};
 use crate::id::{ClientGuid, FileId, LeaseKey, OpenId, ServerId};
 use crate::levels::FIRM_CUSTODY_SINCE;
 use crate::state::{Custody, File, HoldId, OpenRecord, Own, RepeatGuard, Role, Session, Standing, State};
@@ -138,17 +138,20 @@ impl State {
     /// The request that gets a server firm custody of the folder that contains the path `entry`.
     /// None if the server has that custody, or if the table would refuse.
     #[doc(hidden)]
-    pub fn borrow_request(&self, folder: Folder, entry: &str, for_changes: bool, server: ServerId) -> Option<EarlyCommand> {
+    pub fn borrow_request(&self, folder: Folder, entry: &str, for_changes: bool, borrower: &Borrower<'_>) -> Option<EarlyCommand> {
         let is_useful = match self.custody(folder) {
-            Some(custody) => custody.server == server && custody.until.is_none() && for_changes && !custody.allows_changes(),
-            None => self.would_lend_firmly(folder, server),
+            Some(custody) => {
+                custody.server == borrower.server && custody.until.is_none() && for_changes && !custody.allows_changes()
+            }
+            None => self.would_lend_firmly(folder, borrower),
         };
         is_useful.then(|| EarlyCommand::Borrow { folder, path: folder_of(entry).into(), for_changes })
     }
 
     /// Only the server's own clients may cache the folder. Their leases end with the server, so no
     /// lease outlives a change that the server has not reported.
-    pub(crate) fn would_lend_firmly(&self, folder: Folder, server: ServerId) -> bool {
+    pub(crate) fn would_lend_firmly(&self, folder: Folder, borrower: &Borrower<'_>) -> bool {
+        let server = borrower.server;
         let is_cached_elsewhere = |file: &File| {
             let is_foreign = |open: &OpenRecord| open.session.and_then(|id| self.session(id)).map(Session::server) != Some(server);
             let caches =
@@ -159,7 +162,7 @@ impl State {
             && !self.file(&folder.key()).is_some_and(is_cached_elsewhere)
             && !self.has_other_maker(folder, server)
             && !self.renames_folder_on(folder.volume)
-            && self.would_lend_beside_leases(folder, server)
+            && self.would_lend_beside_leases(folder, borrower)
     }
 
     /// True if a change in this folder would break no lease, apart from the `spared` one.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use crate::command::Open;
-use crate::custody::Folder;
+use crate::custody::{Folder, StandingChange};
 use crate::id::{FileId, FileKey, RequestId, ServerId, VolumeId};
 use crate::intent::{Intent, NameChange};
 use crate::promise::Subject;
@@ -123,6 +123,11 @@ pub(crate) fn lies_below(path: &str, folder: &str) -> bool {
 impl Granted {
     pub(crate) fn stands(&self) -> bool {
         matches!(self.phase, Phase::Young(_) | Phase::Standing)
+    }
+
+    /// None if the intent does not stand. A server's report then cannot end it.
+    pub(super) fn as_standing_change(&self) -> Option<StandingChange<'_>> {
+        self.stands().then(|| self.request.map_or(StandingChange::Deletion(&self.intent.file), StandingChange::Intent))
     }
 
     /// True if the table keeps it only for a client that repeats its request. That client's server finds out whether an entry was made.

@@ -8,9 +8,9 @@ use super::intents::answers;
 use super::world::{World, file, leased, open};
 use crate::limits::{CUSTODY, DURABLE_TIMEOUT_MAX};
 use crate::{
-    Access, Action, Caching, Command, CreateGuid, Custodian, CustodyChange, CustodyCommand, DurableRequest, EarlyCommand,
+    Access, Action, Borrower, Caching, Command, CreateGuid, Custodian, CustodyChange, CustodyCommand, DurableRequest, EarlyCommand,
     EarlyNames, EarlyOpen, Effect, FIRM_CUSTODY_SINCE, FenceOrder, FileKey, Folder, Intent, IntentCommand, NameChange, NewName,
-    Open, OpenId, Operation, Outcome, Rejection, Seal, SessionId, ShareId, Writes,
+    Open, OpenId, Operation, Outcome, Rejection, Seal, ServerId, SessionId, Settlement, ShareId, StandingChange, Writes,
 };
 
 const ID: OpenId = OpenId::new(5);
@@ -217,4 +217,22 @@ fn a_report_makes_a_new_file_known() {
     let mut world = Lent::new().world;
     world.act(1, Action::Early(EarlyCommand::Report(EarlyNames { made: vec![file(1).behind()], lost: Vec::new() })));
     assert_eq!([1, 2].map(|number| world.state.has_heard_of(&file(number))), [true, false]);
+}
+
+#[test]
+fn a_server_asks_for_a_folder_once_it_has_settled_its_changes_there() {
+    let mut world = World::under(FIRM_CUSTODY_SINCE);
+    world.ask(1, Command::AcceptFreeUse);
+    world.session(1, 1, 1);
+    let removal = Intent::new(file(1), r"a\b\c\report.doc".into(), folder().id, NameChange::Remove);
+    let intent = world.standing(1, removal);
+    let request_of = |borrower: Borrower<'_>| world.state.borrow_request(folder(), r"a\b\c\next.doc", true, &borrower);
+    assert_eq!(request_of(Borrower::new(ServerId::new(1))), None);
+    let has_ended = |change: StandingChange<'_>| matches!(change, StandingChange::Intent(asked) if asked.sequence == intent);
+    let request = request_of(Borrower::after_changes(ServerId::new(1), &has_ended)).unwrap();
+
+    // The table itself lends the folder only after the settlement.
+    assert_eq!(answers(&world.act(1, Action::Early(request.clone())).1), [Err(Rejection::FileNotAvailable)]);
+    world.settle(1, intent, Settlement::Done);
+    assert_eq!(answers(&world.act(1, Action::Early(request)).1), [Ok(Outcome::Noted)]);
 }

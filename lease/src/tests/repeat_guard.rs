@@ -6,8 +6,8 @@ use super::intents::{entry, rename};
 use super::repeats::of_smb;
 use super::world::{World, client, file};
 use crate::{
-    Access, Action, Command, EarlierTry, FailoverCommand, Folder, OPTION_MAY_BE_ABANDONED, Open, REQUEST_KEYS_SINCE, RepeatCommand,
-    ServerId, SessionId, Settlement,
+    Access, Action, Borrower, Command, EarlierTry, FailoverCommand, Folder, OPTION_MAY_BE_ABANDONED, Open, REQUEST_KEYS_SINCE,
+    RepeatCommand, ServerId, SessionId, Settlement,
 };
 
 fn folder() -> Folder {
@@ -31,7 +31,7 @@ impl World {
         world.ask(1, Command::AcceptFreeUse);
         world.act(1, Action::Failover(FailoverCommand::Accept));
         let session = world.session(1, 1, 1);
-        let borrow = world.state.borrow_request_for(&for_rename(session), ServerId::new(1)).unwrap();
+        let borrow = world.state.borrow_request_for(&for_rename(session), &Borrower::new(ServerId::new(1))).unwrap();
         world.act(1, Action::Early(borrow));
         assert!(world.state.early_grant(&for_rename(session)).is_some());
         (world, session)

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lease::{
-    Access, Action, Caching, ClientGuid, Command, ConnectionId, CreateGuid, CustodyCommand, DurableRequest, EarlyCommand, Epoch,
-    FileId, Folder, FolderStatus, ForeignAccess, LeaseKey, LeaseRequest, LeaseRequestV2, Open, OpenId, Operation, OplockLevel,
-    Outcome, Reconnect, Rejection, Sequence, SessionId, Share,
+    Access, Action, Borrower, Caching, ClientGuid, Command, ConnectionId, CreateGuid, CustodyCommand, DurableRequest, EarlyCommand,
+    Epoch, FileId, Folder, FolderStatus, ForeignAccess, LeaseKey, LeaseRequest, LeaseRequestV2, Open, OpenId, Operation,
+    OplockLevel, Outcome, Reconnect, Rejection, Sequence, SessionId, Share,
 };
 
 use crate::server::Answer;
@@ -235,7 +235,7 @@ impl World {
         let (grant, own) = (copy.early_grant(&open), &mut self.servers[server]);
         let borrow = match own.custodian.status(folder, now) {
             FolderStatus::Borrowable | FolderStatus::Held if self.firm => {
-                copy.borrow_request_for(&open, own.life.0).map(Action::Early)
+                copy.borrow_request_for(&open, &Borrower::new(own.life.0)).map(Action::Early)
             }
             FolderStatus::Borrowable => grant.as_ref().map(|_| Command::Custody(CustodyCommand::Borrow(folder)).into()),
             FolderStatus::Held | FolderStatus::Unavailable => None,

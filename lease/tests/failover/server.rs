@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use lease::{
-    Action, Command, CustodyCommand, EarlyOpen, FailoverCommand, Folder, Incarnation, NoticeNumber, Open, OpenId, Request,
-    RequestId, Seal, Sequence, ServerId,
+    Action, Borrower, Command, CustodyCommand, EarlyOpen, FailoverCommand, Folder, Incarnation, NoticeNumber, Open, OpenId,
+    Request, RequestId, Seal, Sequence, ServerId,
 };
 
 use crate::client::{FOLDER, file_key};
@@ -81,7 +81,7 @@ impl World {
     /// Grants an open without the log, if the table allows that.
     pub(crate) fn open_early(&mut self, server: usize, open: &Open) -> Option<(OpenId, Seal)> {
         self.record_early_opens(server);
-        if let Some(request) = self.state.borrow_request_for(open, ServerId::new(server as u64 + 1)) {
+        if let Some(request) = self.state.borrow_request_for(open, &Borrower::new(ServerId::new(server as u64 + 1))) {
             self.call(server, Action::Early(request)).ok()?;
         }
         let lender = &mut self.servers[server];

@@ -10,6 +10,7 @@ mod intents;
 mod nfs;
 mod promises;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -21,6 +22,7 @@ use lease::{
     Caching, ClientGuid, Command, ConnectionId, Generation, Incarnation, LeaseKey, Lock, Open, OpenId, Operation, OplockLevel,
     Outcome, Rejection, RequestId, Sequence, ServerId, SessionId, Unlock,
 };
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
 pub use self::intents::StandingIntent;
@@ -62,6 +64,8 @@ struct Inner {
     notices: mpsc::WeakSender<Notice>,
     free: SharedUses,
     custodian: SharedCustodian,
+    /// The requests whose intents the server holds and has not settled yet.
+    standing_intents: Mutex<BTreeSet<Sequence>>,
     trouble: Trouble,
 }
 
@@ -140,6 +144,7 @@ impl Server {
             notices: notices_seen,
             free,
             custodian,
+            standing_intents: Mutex::default(),
             trouble: trouble_seen,
         };
         (Server { inner: Arc::new(inner) }, Notices::new(notice_queue, fence_seen))

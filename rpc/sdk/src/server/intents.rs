@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lease::{Intent, IntentCommand, RepeatCommand, Sequence, Settlement};
+use lease::{Intent, IntentCommand, RepeatCommand, RequestId, Sequence, Settlement};
 use tokio::sync::mpsc::error::TrySendError;
 
 use super::Server;
@@ -35,12 +35,23 @@ impl Server {
 
     /// The intent that the table has granted to the request with this sequence. Called within the runtime.
     pub fn standing_intent(&self, sequence: Sequence) -> StandingIntent {
+        self.inner.standing_intents.lock().insert(sequence);
         StandingIntent {
             server: self.clone(),
             sequence,
             settlement: Settlement::NotDone,
             runtime: tokio::runtime::Handle::current(),
         }
+    }
+
+    /// True if this server has asked for an intent with this request, and does not hold it. The
+    /// table may still show the intent, because a settlement leaves with the server's next request.
+    ///
+    /// It is also true for the moment between the table's grant and its answer. So the result can
+    /// only tell whether a request is worth sending.
+    #[doc(hidden)]
+    pub fn has_settled(&self, intent: RequestId) -> bool {
+        intent == self.request(intent.sequence.get()) && !self.inner.standing_intents.lock().contains(&intent.sequence)
     }
 
     /// Begins any other request about changes of names.
@@ -73,6 +84,7 @@ impl StandingIntent {
 
 impl Drop for StandingIntent {
     fn drop(&mut self) {
+        self.server.inner.standing_intents.lock().remove(&self.sequence);
         let Ok(command) = wire(&IntentCommand::Settle { intent: self.sequence, settlement: self.settlement }) else { return };
         let inner = Arc::clone(&self.server.inner);
         let order = |sequence| Order::AskLater { sequence, command, asker: Asker::Nobody };
