@@ -95,6 +95,11 @@ def durable_lease(state: int) -> dict[bytes, bytes]:
     return {b"DH2Q": bytes(16) + uuid.uuid4().bytes, b"RqLs": struct.pack("<16sI32x", uuid.uuid4().bytes, state)}
 
 
+def only_lease_key() -> dict[bytes, bytes]:
+    """Linux 6.12 sends this with the rename or removal of a file that it has had open."""
+    return {b"RqLs": durable_lease(0)[b"RqLs"]}
+
+
 def unix_user(uid: int) -> bytes:
     """The SID S-1-22-1-UID."""
     return struct.pack("<BB5xBII", 1, 2, 22, 1, uid)
@@ -276,9 +281,9 @@ class Smb(Connection):
         finally:
             self.close(file)
 
-    def change_name(self, old: str, new: str | None = None) -> str:
+    def change_name(self, old: str, new: str | None = None, contexts: dict[bytes, bytes] | None = None) -> str:
         """Renames a file, or deletes it without a new name, in one compound as Linux does. Returns the first status that is no success."""
-        requests = [(CREATE, create_request(old, (MAY_DELETE, SHARE_ALL, OPEN, 0 if new else DELETE_ON_CLOSE), {}))]
+        requests = [(CREATE, create_request(old, (MAY_DELETE, SHARE_ALL, OPEN, 0 if new else DELETE_ON_CLOSE), contexts or {}))]
         requests += [(SET, setting(SAME_FILE, RENAME, new_name(new, True)))] if new else []
         requests.append((CLOSE, struct.pack("<HH4x", 24, 0) + SAME_FILE))
         return outcome(self.compound, requests)

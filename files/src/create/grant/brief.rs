@@ -25,7 +25,11 @@ pub(in crate::create) async fn open(
 ) -> Result<Option<Created>> {
     let (Some(purpose), Some(stat)) = (caller.waiter.purpose(), target.stat) else { return Ok(None) };
     let deletes = wanted.options.contains(CreateOptions::DELETE_ON_CLOSE);
+    // Linux 6.12 names the key of the file's last lease, which has no effect once the file is
+    // closed. The key of a lease on the folder spares that lease, and only an open can carry it.
+    let names_folder_lease = wanted.lease.and_then(|lease| lease.v2).is_some_and(|v2| v2.parent.is_some());
     let is_brief = deletes == (purpose == Purpose::Close)
+        && !names_folder_lease
         && target.rights.granted.contains(AccessMask::DELETE)
         && look::takes_nothing(wanted, target.rights.granted.difference(AccessMask::DELETE))
         && wanted.share_access == ShareAccess::READ | ShareAccess::WRITE | ShareAccess::DELETE;
