@@ -70,6 +70,16 @@ impl<T> PendingRequest<T> {
         }
     }
 
+    /// Like [`finish`](PendingRequest::finish), for a deferred request that a client waits for. The
+    /// request leaves now, because that client sends no next request with which it could leave.
+    #[doc(hidden)]
+    pub async fn finish_now(self) -> Result<T, CallError> {
+        if self.answered.is_none() && self.answer.is_empty() {
+            self.server.hurry(self.request.sequence);
+        }
+        self.finish().await
+    }
+
     /// Cancels the request (MS-SMB2 3.3.5.16). Returns its outcome if it was carried out already.
     pub async fn cancel(mut self) -> Result<Option<T>, CallError> {
         if self.request.sequence == Sequence::default() {

@@ -123,6 +123,13 @@ impl Table {
         }
     }
 
+    /// Lets a request leave now, if it still waits for the next one. The others that wait go with it.
+    pub(super) fn hurry(&mut self, sequence: u64) {
+        if self.lingering.as_ref().is_some_and(|(_, sequences)| sequences.contains(&sequence)) {
+            self.end_lingering();
+        }
+    }
+
     fn end_lingering(&mut self) {
         let lingering = self.lingering.take().into_iter().flat_map(|(_, sequences)| sequences);
         self.unsent.extend(lingering.filter(|sequence| self.owed.contains(sequence)));

@@ -54,6 +54,8 @@ pub(super) enum Order {
     Ask { sequence: u64, command: Outgoing, asker: Asker },
     /// A request for which no client waits. It shares a log entry with the next one.
     AskLater { sequence: u64, command: Outgoing, asker: Asker },
+    /// A client waits for the `AskLater` with this sequence after all.
+    Hurry { sequence: u64 },
     /// Everything that is owed, again.
     FetchOwed,
     /// The custodian has an action that must not wait for its next tick.
@@ -241,6 +243,7 @@ impl Session {
                 self.take_request(sequence, command, asker);
                 self.table.linger(sequence, Instant::now());
             }
+            Order::Hurry { sequence } => self.table.hurry(sequence),
             // This order only wakes the loop, which calls `serve_custodian`.
             Order::ServeCustodian => {}
             Order::FetchOwed => self.search("reattaching to fetch missed notices", true),

@@ -111,7 +111,7 @@ impl Context {
         let Records { memory, recorded_slot, pending_forgets, unsent } = std::mem::take(&mut self.compound.records);
         self.compound.records.unsent = unsent;
         for pending in pending_forgets {
-            if let Err(error) = pending.finish().await {
+            if let Err(error) = pending.finish_now().await {
                 tracing::debug!(%error, "the table has not confirmed the end of a change's record");
             }
         }

@@ -68,6 +68,12 @@ impl Server {
         })
     }
 
+    /// Sends a deferred request now.
+    pub(crate) fn hurry(&self, sequence: Sequence) {
+        // A full queue has further requests, and the deferred one leaves with those.
+        self.inner.orders.try_send(Order::Hurry { sequence: sequence.get() }).ok();
+    }
+
     /// Returns the request's sequence. None if `admit` refuses it, or if too many requests wait.
     fn ask_later(&self, command: &Command, asker: Asker, admit: impl FnOnce(Sequence) -> bool) -> Option<u64> {
         let (command, permit) = (command_to(command)?.into(), self.inner.orders.try_reserve().ok()?);

@@ -10,7 +10,9 @@ use lease::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::{Asker, Attached, CallError, Ends, Fence, ServerOptions, Session, SharedCustodian, StreamKind, Trouble, Up, Wire, pb};
+use super::{
+    Asker, Attached, CallError, Ends, Fence, Order, ServerOptions, Session, SharedCustodian, StreamKind, Trouble, Up, Wire, pb,
+};
 use crate::convert::reply_to;
 use crate::outgoing::Outgoing;
 use crate::proto::v1::action_request::Command as ActionWire;
@@ -57,6 +59,16 @@ async fn a_refusal_is_final_only_if_the_log_is_known_to_have_had_the_deferred_cl
         let error = answered.try_recv().expect("it is answered").take().expect_err("it is refused");
         assert_eq!(matches!(error, CallError::Rejected(_)), is_final, "{reattaches} {is_refused_first}: {error}");
     }
+}
+
+#[tokio::test]
+async fn a_deferred_request_leaves_at_once_when_a_client_waits_for_it() {
+    let mut session = session();
+    session.take(Order::AskLater { sequence: 2, command: Wire::Close(pb::Close::default()).into(), asker: Asker::Nobody });
+    session.take(Order::Hurry { sequence: 1 });
+    assert!(!session.table.has_unsent(), "the wait for another request does not send this one");
+    session.take(Order::Hurry { sequence: 2 });
+    assert!(session.table.has_unsent());
 }
 
 #[tokio::test]
