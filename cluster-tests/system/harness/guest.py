@@ -6,9 +6,12 @@ import functools
 import itertools
 import os
 import signal
+import socket
 import subprocess
 import sys
+import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from multiprocessing.connection import Client
 from pathlib import Path
 
@@ -33,6 +36,7 @@ ip link set vec0 up
 ip addr add 10.0.0.{number}/24 dev vec0
 """
 GUEST = 120
+DISCARD_PORT = 9
 # This is shorter than the timeout of a lease break, so that an unanswered break fails its check.
 CALL_SECONDS_MAX = 30
 # With these options Linux asks the server each time.
@@ -80,6 +84,29 @@ def guest(number: int, script: str) -> Iterator[Path]:
     finally:
         os.killpg(kernel.pid, signal.SIGKILL)
         ip(f"link del tap{number}", "neigh flush dev lan")
+
+
+@contextlib.contextmanager
+def kept_awake(number: int) -> Iterator[None]:
+    """Sends the guest 10.0.0.NUMBER a datagram every 5 ms, for a benchmark.
+
+    User-mode Linux sometimes misses the interrupt of a packet, and sees that packet only with the
+    next one. Without other traffic that is the server's retransmission, 200 ms later.
+    """
+    ended = threading.Event()
+
+    def send() -> None:
+        with socket.socket(type=socket.SOCK_DGRAM) as sender:
+            while not ended.wait(0.005):
+                sender.sendto(b"", (f"10.0.0.{number}", DISCARD_PORT))
+
+    with ThreadPoolExecutor(1) as pool:
+        sending = pool.submit(send)
+        try:
+            yield
+        finally:
+            ended.set()
+        sending.result()
 
 
 class Linux:
