@@ -71,8 +71,8 @@ pub struct Service {
     /// Which node the service is attached to.
     attachment: watch::Receiver<Option<Attached>>,
     reports: Arc<Semaphore>,
-    /// The files that the service has deleted, until the table has answered their reports.
-    unreported_deletions: Arc<Mutex<BTreeSet<FileKey>>>,
+    /// The deleted files whose `Command::Deleted` the table has not answered yet.
+    unconfirmed_deletions: Arc<Mutex<BTreeSet<FileKey>>>,
     connection_last: AtomicU64,
     /// Nothing is changed any more.
     stops: AtomicBool,
@@ -120,7 +120,7 @@ impl Service {
             closes: closes::Closes::default(),
             attachment,
             reports,
-            unreported_deletions: Arc::default(),
+            unconfirmed_deletions: Arc::default(),
             connection_last,
             stops,
         });

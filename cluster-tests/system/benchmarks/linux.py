@@ -4,7 +4,7 @@ import statistics
 from collections import defaultdict
 
 from harness.cluster import STRICT
-from harness.guest import guest, kept_awake
+from harness.guest import guest, with_background_packets
 from harness.host import folder, start, until
 from harness.kinds import on_machines
 from harness.machines import NODES, machine, on
@@ -53,7 +53,7 @@ def measure(share_keys: str, rounds: int) -> dict[str, tuple[float, float]]:
             (samba / key.split()[0]).mkdir()
         start(samba / "log", *on(9), "smbd", "--foreground", "--debug-stdout", "--configfile", samba / "smb.conf")
         cluster.settle()
-        with guest(113, CLIENT.replace("ROUNDS", str(rounds))) as own, kept_awake(113):
+        with guest(113, CLIENT.replace("ROUNDS", str(rounds))) as own, with_background_packets(113):
             until("the client has ended", lambda: "ended" in (own / "output").read_text(), seconds=300 * rounds)
     times: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
     took = [line.split()[1:] for line in (own / "output").read_text().splitlines() if line.startswith("took")]

@@ -87,7 +87,7 @@ def guest(number: int, script: str) -> Iterator[Path]:
 
 
 @contextlib.contextmanager
-def kept_awake(number: int) -> Iterator[None]:
+def with_background_packets(number: int) -> Iterator[None]:
     """Sends the guest 10.0.0.NUMBER a datagram every 5 ms, for a benchmark.
 
     User-mode Linux sometimes misses the interrupt of a packet, and sees that packet only with the

@@ -92,12 +92,12 @@ def symlink(target: str, relative: bool = True) -> bytes:
 
 
 def durable_lease(state: int) -> dict[bytes, bytes]:
-    return {b"DH2Q": bytes(16) + uuid.uuid4().bytes, b"RqLs": struct.pack("<16sI32x", uuid.uuid4().bytes, state)}
+    return {b"DH2Q": bytes(16) + uuid.uuid4().bytes, **lease_context(state)}
 
 
-def only_lease_key() -> dict[bytes, bytes]:
-    """Linux 6.12 sends this with the rename or removal of a file that it has had open."""
-    return {b"RqLs": durable_lease(0)[b"RqLs"]}
+def lease_context(state: int, key: bytes | None = None) -> dict[bytes, bytes]:
+    """Asks for a lease without durability. Linux 6.12 sends the state 0 with the rename or removal of a file that it has had open."""
+    return {b"RqLs": struct.pack("<16sI32x", key or uuid.uuid4().bytes, state)}
 
 
 def unix_user(uid: int) -> bytes:

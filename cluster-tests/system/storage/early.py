@@ -32,11 +32,13 @@ from harness.raw_smb import (
     MAY_READ,
     MAY_WRITE,
     NEW,
+    OPEN_OR_NEW,
     H,
     R,
     Smb,
     W,
     durable_lease,
+    lease_context,
 )
 from harness.runner import Checks, checks_in
 
@@ -112,17 +114,33 @@ def check_deletions_are_early_again_once_a_folder_has_lost_its_lease(nodes: Clus
         for path in paths:
             client.put(path)
         until("the node has returned its folders", lambda: nodes.metric(1, "folders_in_custody") == 0)
-        listing = client.open(name, contexts={b"RqLs": durable_lease(R | H)[b"RqLs"]}, options=FOLDER)
+        listing = client.open(name, contexts=lease_context(R | H), options=FOLDER)
         before = nodes.metric(1, "early_opens_total")
         delete(paths[0])
         client.close(listing)
         for path in paths[1:]:
             delete(path)
-        # The close of the listing can reach the log as late as with the second deletion.
+        # The node defers the close of the listing, so the second deletion may go through the log too.
         return nodes.metric(1, "early_opens_total") - before >= len(paths) - 2
 
     for delete in (delete_in_compound, delete_on_close):
         until(f"the node answers the further deletions early ({delete.__name__})", partial(is_early, delete))
+
+
+def check_a_compound_does_not_break_the_lease_whose_key_it_names(nodes: Cluster) -> None:
+    client = raw_client(nodes, 1)
+    client.make_folder("keyed")
+    client.put("keyed/other")
+    before = nodes.metric(1, "early_opens_total")
+    for number in range(20):
+        path, key = f"keyed/{number}", uuid.uuid4().bytes
+        file = client.open(path, MAY_WRITE, OPEN_OR_NEW, lease_context(R | H | W, key))
+        equal(client.change_name(path, f"{path}.new" if number % 2 else None, lease_context(0, key)), "OK")
+        assert not client.breaks, "the request has broken its own lease"
+        equal(client.change_name("keyed/other", None, lease_context(0, key)), "INVALID_PARAMETER")
+        client.close(file)
+        until("the node has returned its folders", lambda: nodes.metric(1, "folders_in_custody") == 0)
+    assert nodes.metric(1, "early_opens_total") > before, "no open was early"
 
 
 def check_others_meet_an_early_open(nodes: Cluster) -> None:
@@ -260,7 +278,7 @@ def announces_directory_leases(nodes: Cluster) -> bool:
 
 def use_leased_folder(nodes: Cluster) -> None:
     """The holder of a folder's lease gets early answers, and another client's change breaks it."""
-    client, lease = raw_client(nodes, 1), {b"RqLs": durable_lease(R | H)[b"RqLs"]}
+    client, lease = raw_client(nodes, 1), lease_context(R | H)
     client.open("leased", MAY_READ, NEW, lease, options=FOLDER)
 
     def is_early() -> bool:

@@ -25,7 +25,7 @@ from harness.raw_smb import (
     Smb,
     W,
     durable_lease,
-    only_lease_key,
+    lease_context,
     wide,
 )
 from harness.runner import Checks, spoken
@@ -91,8 +91,8 @@ def each_takes_one_entry(nodes: Cluster, own: Client, _: Client) -> None:
         lambda number: own.change_name(f"a{number}", f"b{number}"),
         lambda number: own.change_name(f"b{number}"),
         lambda number: own.save(f"a{number}"),
-        lambda number: own.change_name(f"a{number}", f"b{number}", only_lease_key()),
-        lambda number: own.change_name(f"b{number}", None, only_lease_key()),
+        lambda number: own.change_name(f"a{number}", f"b{number}", lease_context(0)),
+        lambda number: own.change_name(f"b{number}", None, lease_context(0)),
     ]
     # On a busy machine a deferred request leaves before the next one, so the best round counts. Without the shortcut, each step takes two or more.
     deadline, least = time.monotonic() + PATIENCE, [2.0] * len(steps)

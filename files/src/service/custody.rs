@@ -98,16 +98,17 @@ impl Service {
     }
 
     /// Reads the node's copy of the table, to find out whether a request for a folder would succeed.
+    /// The read ignores the changes that this server has ended.
     async fn read_as_borrower<T: Send + 'static>(
         &self,
         read: impl FnOnce(&State, &Borrower<'_>) -> T + Send + 'static,
     ) -> Option<T> {
-        let (server, table, deletions) = (self.table.id(), self.table.clone(), Arc::clone(&self.unreported_deletions));
+        let (server, table, deletions) = (self.table.id(), self.table.clone(), Arc::clone(&self.unconfirmed_deletions));
         let has_ended = move |change: StandingChange<'_>| match change {
-            StandingChange::Intent(request) => table.has_settled(request),
+            StandingChange::Intent(request) => table.seems_settled(request),
             StandingChange::Deletion(file) => deletions.lock().contains(file),
         };
-        let read = move |state: &State| read(state, &Borrower::after_changes(server, &has_ended));
+        let read = move |state: &State| read(state, &Borrower::with_ended_changes(server, &has_ended));
         self.near.as_ref()?.read(read).await.map(|(_, found)| found)
     }
 

@@ -134,11 +134,11 @@ impl Service {
             return;
         }
         let Ok(room) = Arc::clone(&self.reports).acquire_owned().await else { return };
-        self.unreported_deletions.lock().insert(file.clone());
+        self.unconfirmed_deletions.lock().insert(file.clone());
         let service = Arc::clone(self);
         tokio::spawn(async move {
             service.report_deleted_later(file.clone()).await;
-            service.unreported_deletions.lock().remove(&file);
+            service.unconfirmed_deletions.lock().remove(&file);
             drop(room);
         });
     }

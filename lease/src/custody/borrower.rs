@@ -1,9 +1,8 @@
 //! Lets a server foresee whether the table would lend it a folder.
 //!
-//! The table lends no folder in which a name is being changed. A server reports the end of such a
-//! change together with its next request, so its copy of the table still shows the last change when
-//! the next one begins. If that counted, a client that changes one name after another would never
-//! return from the log to early answers.
+//! The table lends no folder in which a name is being changed. A server sends the end of a change
+//! with its next request, so its copy of the table still shows that change. The server ignores it,
+//! or it would never ask for the folder while a client changes one name after another.
 
 use std::fmt;
 
@@ -12,7 +11,7 @@ use crate::id::{FileKey, RequestId, ServerId};
 /// A change of a name that the table shows as under way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StandingChange<'a> {
-    /// The intent that this request has asked for. It ends with a settlement.
+    /// An intent, named by the request that asked for it. It ends with a settlement.
     Intent(RequestId),
     /// The deletion of this file, which the table has ordered. It ends with `Command::Deleted`.
     Deletion(&'a FileKey),
@@ -25,14 +24,14 @@ pub struct Borrower<'a> {
 }
 
 impl<'a> Borrower<'a> {
-    /// A server for which each change in the table is still under way.
+    /// A borrower that knows only what the table shows. The table itself decides with this one.
     pub fn new(server: ServerId) -> Borrower<'a> {
         Borrower { server, has_ended: &|_| false }
     }
 
-    /// A server that has ended some of those changes. Its reports of them reach the log before its
-    /// request for the folder.
-    pub fn after_changes(server: ServerId, has_ended: &'a dyn Fn(StandingChange<'_>) -> bool) -> Borrower<'a> {
+    /// `has_ended` tells which changes the server has finished. Their reports usually reach the log
+    /// before its request for the folder. Otherwise the table refuses that request.
+    pub fn with_ended_changes(server: ServerId, has_ended: &'a dyn Fn(StandingChange<'_>) -> bool) -> Borrower<'a> {
         Borrower { server, has_ended }
     }
 }

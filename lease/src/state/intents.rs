@@ -125,7 +125,8 @@ impl Granted {
         matches!(self.phase, Phase::Young(_) | Phase::Standing)
     }
 
-    /// None if the intent does not stand. A server's report then cannot end it.
+    /// The change that this intent stands for. None if the intent does not stand, because its
+    /// server's report then cannot end it.
     pub(super) fn as_standing_change(&self) -> Option<StandingChange<'_>> {
         self.stands().then(|| self.request.map_or(StandingChange::Deletion(&self.intent.file), StandingChange::Intent))
     }

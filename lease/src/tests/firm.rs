@@ -229,7 +229,7 @@ fn a_server_asks_for_a_folder_once_it_has_settled_its_changes_there() {
     let request_of = |borrower: Borrower<'_>| world.state.borrow_request(folder(), r"a\b\c\next.doc", true, &borrower);
     assert_eq!(request_of(Borrower::new(ServerId::new(1))), None);
     let has_ended = |change: StandingChange<'_>| matches!(change, StandingChange::Intent(asked) if asked.sequence == intent);
-    let request = request_of(Borrower::after_changes(ServerId::new(1), &has_ended)).unwrap();
+    let request = request_of(Borrower::with_ended_changes(ServerId::new(1), &has_ended)).unwrap();
 
     // The table itself lends the folder only after the settlement.
     assert_eq!(answers(&world.act(1, Action::Early(request.clone())).1), [Err(Rejection::FileNotAvailable)]);

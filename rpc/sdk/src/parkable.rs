@@ -70,8 +70,8 @@ impl<T> PendingRequest<T> {
         }
     }
 
-    /// Like [`finish`](PendingRequest::finish), for a deferred request that a client waits for. The
-    /// request leaves now, because that client sends no next request with which it could leave.
+    /// Sends a deferred request at once, and waits for its answer. A client that waits for it sends
+    /// no further request that could carry it.
     #[doc(hidden)]
     pub async fn finish_now(self) -> Result<T, CallError> {
         if self.answered.is_none() && self.answer.is_empty() {

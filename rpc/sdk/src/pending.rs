@@ -123,7 +123,7 @@ impl Table {
         }
     }
 
-    /// Lets a request leave now, if it still waits for the next one. The others that wait go with it.
+    /// Sends all deferred requests now, if this one is among them.
     pub(super) fn hurry(&mut self, sequence: u64) {
         if self.lingering.as_ref().is_some_and(|(_, sequences)| sequences.contains(&sequence)) {
             self.end_lingering();

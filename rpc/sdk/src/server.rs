@@ -64,7 +64,7 @@ struct Inner {
     notices: mpsc::WeakSender<Notice>,
     free: SharedUses,
     custodian: SharedCustodian,
-    /// The requests whose intents the server holds and has not settled yet.
+    /// The sequence of each [`StandingIntent`] that exists.
     standing_intents: Mutex<BTreeSet<Sequence>>,
     trouble: Trouble,
 }

@@ -54,7 +54,7 @@ pub(super) enum Order {
     Ask { sequence: u64, command: Outgoing, asker: Asker },
     /// A request for which no client waits. It shares a log entry with the next one.
     AskLater { sequence: u64, command: Outgoing, asker: Asker },
-    /// A client waits for the `AskLater` with this sequence after all.
+    /// Sends the deferred request with this sequence now, because a client waits for it.
     Hurry { sequence: u64 },
     /// Everything that is owed, again.
     FetchOwed,

@@ -25,11 +25,10 @@ pub(in crate::create) async fn open(
 ) -> Result<Option<Created>> {
     let (Some(purpose), Some(stat)) = (caller.waiter.purpose(), target.stat) else { return Ok(None) };
     let deletes = wanted.options.contains(CreateOptions::DELETE_ON_CLOSE);
-    // Linux 6.12 names the key of the file's last lease, which has no effect once the file is
-    // closed. The key of a lease on the folder spares that lease, and only an open can carry it.
-    let names_folder_lease = wanted.lease.and_then(|lease| lease.v2).is_some_and(|v2| v2.parent.is_some());
+    // A parent lease key keeps the folder's lease from breaking, and an intent cannot carry that key.
+    let has_parent_lease_key = wanted.lease.and_then(|lease| lease.v2).is_some_and(|v2| v2.parent.is_some());
     let is_brief = deletes == (purpose == Purpose::Close)
-        && !names_folder_lease
+        && !has_parent_lease_key
         && target.rights.granted.contains(AccessMask::DELETE)
         && look::takes_nothing(wanted, target.rights.granted.difference(AccessMask::DELETE))
         && wanted.share_access == ShareAccess::READ | ShareAccess::WRITE | ShareAccess::DELETE;
@@ -39,6 +38,13 @@ pub(in crate::create) async fn open(
         return Ok(None);
     }
     if !caller.service.seem_closed(vec![file]).await {
+        return Ok(None);
+    }
+    // Linux 6.12 sends the key of the file's last lease. An intent would break that lease if it
+    // still existed, so the key has to be free.
+    if let Some(lease) = wanted.lease
+        && !caller.service.lease_seems_closed(caller.session, lease.key).await
+    {
         return Ok(None);
     }
     let mut open = look::unrecorded(caller, share, wanted, target);

@@ -16,6 +16,7 @@ use crate::terms::{AccessMask, CreateAction, CreateOptions};
 
 /// Whether a request that gets these rights asks for no more than that.
 fn only_looks(wanted: &Wanted, access: AccessMask) -> bool {
+    // An open with a lease key may join that lease, so the table has to see it.
     !wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) && wanted.lease.is_none() && takes_nothing(wanted, access)
 }
 

@@ -44,13 +44,13 @@ impl Server {
         }
     }
 
-    /// True if this server has asked for an intent with this request, and does not hold it. The
+    /// True if the request is of this incarnation, and no [`StandingIntent`] exists for it. The
     /// table may still show the intent, because a settlement leaves with the server's next request.
     ///
     /// It is also true for the moment between the table's grant and its answer. So the result can
     /// only tell whether a request is worth sending.
     #[doc(hidden)]
-    pub fn has_settled(&self, intent: RequestId) -> bool {
+    pub fn seems_settled(&self, intent: RequestId) -> bool {
         intent == self.request(intent.sequence.get()) && !self.inner.standing_intents.lock().contains(&intent.sequence)
     }
 

@@ -70,7 +70,7 @@ impl Server {
 
     /// Sends a deferred request now.
     pub(crate) fn hurry(&self, sequence: Sequence) {
-        // A full queue has further requests, and the deferred one leaves with those.
+        // If the queue is full, the request still leaves within `LINGER`.
         self.inner.orders.try_send(Order::Hurry { sequence: sequence.get() }).ok();
     }
 
