@@ -2,6 +2,7 @@
 
 import json
 import signal
+import itertools
 import struct
 import sys
 import time
@@ -128,16 +129,19 @@ def check_deletions_are_early_again_once_a_folder_has_lost_its_lease(nodes: Clus
 
 
 def check_a_compound_does_not_break_the_lease_whose_key_it_names(nodes: Cluster) -> None:
+    """The table has not heard of the early open yet, and the second node cannot know of it."""
     client = raw_client(nodes, 1)
+    nodes.settle(2)
+    senders = (client, Smb("alice", "share", nodes.host(2), guid=client.guid))
     client.make_folder("keyed")
     client.put("keyed/other")
     before = nodes.metric(1, "early_opens_total")
-    for number in range(20):
-        path, key = f"keyed/{number}", uuid.uuid4().bytes
+    for sender, renames in itertools.product(senders, (False, True)):
+        path, key = f"keyed/{uuid.uuid4()}", uuid.uuid4().bytes
         file = client.open(path, MAY_WRITE, OPEN_OR_NEW, lease_context(R | H | W, key))
-        equal(client.change_name(path, f"{path}.new" if number % 2 else None, lease_context(0, key)), "OK")
-        assert not client.breaks, "the request has broken its own lease"
-        equal(client.change_name("keyed/other", None, lease_context(0, key)), "INVALID_PARAMETER")
+        equal(sender.change_name(path, f"{path}.new" if renames else None, lease_context(0, key)), "OK")
+        assert not client.breaks + sender.breaks, "the request has broken its own lease"
+        equal(sender.change_name("keyed/other", None, lease_context(0, key)), "INVALID_PARAMETER")
         client.close(file)
         until("the node has returned its folders", lambda: nodes.metric(1, "folders_in_custody") == 0)
     assert nodes.metric(1, "early_opens_total") > before, "no open was early"

@@ -25,7 +25,6 @@ from harness.raw_smb import (
     Smb,
     W,
     durable_lease,
-    lease_context,
     wide,
 )
 from harness.runner import Checks, spoken
@@ -90,14 +89,11 @@ def each_takes_one_entry(nodes: Cluster, own: Client, _: Client) -> None:
         lambda number: own.save(f"a{number}"),
         lambda number: own.change_name(f"a{number}", f"b{number}"),
         lambda number: own.change_name(f"b{number}"),
-        lambda number: own.save(f"a{number}"),
-        lambda number: own.change_name(f"a{number}", f"b{number}", lease_context(0)),
-        lambda number: own.change_name(f"b{number}", None, lease_context(0)),
     ]
     # On a busy machine a deferred request leaves before the next one, so the best round counts. Without the shortcut, each step takes two or more.
     deadline, least = time.monotonic() + PATIENCE, [2.0] * len(steps)
     while max(least) >= 2:
-        assert time.monotonic() < deadline, f"entries for a save, a rename and a deletion, without and with a lease key: {least}"
+        assert time.monotonic() < deadline, f"entries for a save, a rename and a deletion: {least}"
         for index, step in enumerate(steps):
             before = entries()
             for number in range(TRIES):

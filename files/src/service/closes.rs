@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{Command, FileKey, Folder, LeaseKey, OpenId, Outcome, SessionId, Subject};
+use lease::{Command, FileKey, Folder, OpenId, Outcome, SessionId, Subject};
 use parking_lot::Mutex;
 use tenure_sdk::PendingCall;
 
@@ -94,22 +94,6 @@ impl Service {
         let read = move |state: &lease::State| {
             let closes = service.closes.0.lock();
             files.iter().all(|file| state.is_closed(file, |open| closes.opens.contains(&open)))
-        };
-        near.read(read).await.is_some_and(|(_, closed)| closed)
-    }
-
-    /// True if this node knows of no open under this lease key of the session's client, apart from
-    /// opens whose closes are on their way.
-    pub(crate) async fn lease_seems_closed(self: &Arc<Self>, session: SessionId, key: LeaseKey) -> bool {
-        let Some(near) = &self.near else { return false };
-        // The table hears of an early open only later.
-        if self.table.with_custodian(|custodian, _| custodian.has_open_under(key)) == Some(true) {
-            return false;
-        }
-        let service = Arc::clone(self);
-        let read = move |state: &lease::State| {
-            let closes = service.closes.0.lock();
-            state.is_lease_closed(session, key, |open| closes.opens.contains(&open))
         };
         near.read(read).await.is_some_and(|(_, closed)| closed)
     }

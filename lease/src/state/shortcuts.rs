@@ -1,7 +1,7 @@
 //! The checks by which a server saves its client a wait for the log. The server reads them from its node's copy of the table (docs/caching.md).
 
 use crate::custody::Folder;
-use crate::id::{FileKey, LeaseKey, OpenId, RequestId, SessionId};
+use crate::id::{FileKey, OpenId, RequestId};
 use crate::range::LockOwner;
 use crate::state::{File, Handle, HoldId, Own, State, directory};
 
@@ -43,14 +43,6 @@ impl State {
             record.locks().is_none() && record.deleting().is_none() && record.opens().iter().all(|open| closed(open.id))
         };
         self.index.streams_of(file.clone()).all(|stream| self.file(&stream).is_none_or(is_closed))
-    }
-
-    /// True if the session's client has no lease with this key, or only on a file whose opens are
-    /// all `closed`.
-    #[doc(hidden)]
-    pub fn is_lease_closed(&self, session: SessionId, key: LeaseKey, closed: impl Fn(OpenId) -> bool) -> bool {
-        let leased = self.client_of_session(session).and_then(|client| self.file_of_hold(HoldId::lease(client, key)));
-        leased.is_none_or(|file| file.opens().iter().all(|open| closed(open.id)))
     }
 
     /// True if a file or one of its streams has another open than this one.

@@ -25,10 +25,7 @@ pub(in crate::create) async fn open(
 ) -> Result<Option<Created>> {
     let (Some(purpose), Some(stat)) = (caller.waiter.purpose(), target.stat) else { return Ok(None) };
     let deletes = wanted.options.contains(CreateOptions::DELETE_ON_CLOSE);
-    // A parent lease key keeps the folder's lease from breaking, and an intent cannot carry that key.
-    let has_parent_lease_key = wanted.lease.and_then(|lease| lease.v2).is_some_and(|v2| v2.parent.is_some());
     let is_brief = deletes == (purpose == Purpose::Close)
-        && !has_parent_lease_key
         && target.rights.granted.contains(AccessMask::DELETE)
         && look::takes_nothing(wanted, target.rights.granted.difference(AccessMask::DELETE))
         && wanted.share_access == ShareAccess::READ | ShareAccess::WRITE | ShareAccess::DELETE;
@@ -38,13 +35,6 @@ pub(in crate::create) async fn open(
         return Ok(None);
     }
     if !caller.service.seem_closed(vec![file]).await {
-        return Ok(None);
-    }
-    // Linux 6.12 sends the key of the file's last lease. An intent would break that lease if it
-    // still existed, so the key has to be free.
-    if let Some(lease) = wanted.lease
-        && !caller.service.lease_seems_closed(caller.session, lease.key).await
-    {
         return Ok(None);
     }
     let mut open = look::unrecorded(caller, share, wanted, target);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lease::{Access, Caching, Operation, OplockLevel};
+use lease::{Access, Operation, OplockLevel};
 use storage::Stat;
 
 use crate::caller::Caller;
@@ -16,14 +16,13 @@ use crate::terms::{AccessMask, CreateAction, CreateOptions};
 
 /// Whether a request that gets these rights asks for no more than that.
 fn only_looks(wanted: &Wanted, access: AccessMask) -> bool {
-    // An open with a lease key may join that lease, so the table has to see it.
-    !wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) && wanted.lease.is_none() && takes_nothing(wanted, access)
+    !wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) && takes_nothing(wanted, access)
 }
 
 /// True if an open with these rights caches nothing, changes no data, and takes no part in share modes.
 pub(in crate::create) fn takes_nothing(wanted: &Wanted, access: AccessMask) -> bool {
-    let caches = wanted.lease.is_some_and(|lease| lease.state != Caching::None) || wanted.oplock != OplockLevel::None;
-    let plain = !caches && wanted.durable.is_none() && wanted.app.is_none();
+    // A request never breaks the lease whose key it names, and only an open in the table has a key.
+    let plain = wanted.lease.is_none() && wanted.oplock == OplockLevel::None && wanted.durable.is_none() && wanted.app.is_none();
     let changes = wanted.overwrites() || wanted.replay;
     plain && !changes && wanted.allocation.is_none() && Access(access.bits()).is_stat_beside_oplocks()
 }

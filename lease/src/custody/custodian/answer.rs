@@ -7,7 +7,7 @@ use super::order::names_of;
 use super::{Borrowed, Custodian, DROP_AFTER, Early, Stage, Subject};
 use crate::command::{Command, ForeignAccess, Operation};
 use crate::custody::{EarlyGrant, Folder};
-use crate::id::{FileId, FileKey, LeaseKey, OpenId, SessionId};
+use crate::id::{FileId, FileKey, OpenId, SessionId};
 use crate::intent::{Intent, NameChange};
 use crate::limits::PATH_BYTES_MAX;
 use crate::mutation::FirmMutation;
@@ -98,12 +98,6 @@ impl Custodian {
     #[doc(hidden)]
     pub fn has_open(&self, open: OpenId) -> bool {
         self.opens.contains_key(&open)
-    }
-
-    /// True if an early open has this lease key, and its client has not closed it.
-    #[doc(hidden)]
-    pub fn has_open_under(&self, key: LeaseKey) -> bool {
-        self.opens_about(Subject::Lease(key)).any(|id| !self.opens[&id].closed)
     }
 
     /// True if a file is marked for deletion by an early answer.
