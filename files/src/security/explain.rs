@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use identity::domain::{Query, look_up};
 use identity::{Accounts, Sid, Token};
-use lease::FileKey;
+use lease::{FileId, FileKey};
 use rpc::proto::v1 as pb;
 use storage::{Attributes, Error, Handle, Kind, Named, SmbPath};
 use tenure_boxed::boxed;
@@ -29,8 +29,8 @@ const TOP_CANNOT_BE_DELETED: &str = "Nobody can delete the top folder of a share
 pub struct Explanation {
     /// For reading, writing and deleting, in that order.
     pub verdicts: Vec<pb::AccessVerdict>,
-    /// The file, if it exists and the user can reach it.
-    pub file: Option<FileKey>,
+    /// The file and its folder, if the file exists and the user can reach it.
+    pub file: Option<(FileKey, FileId)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -120,7 +120,7 @@ type Verdict = Result<Reason, Reason>;
 /// The verdict for each of [`Action::ALL`], and the file.
 struct Judged {
     verdicts: Vec<Verdict>,
-    file: Option<FileKey>,
+    file: Option<(FileKey, FileId)>,
 }
 
 impl Judged {
@@ -229,7 +229,7 @@ impl Share {
             return Ok(Judged::refusing_all(reason));
         }
         let verdicts = Action::ALL.into_iter().map(|action| self.judge_action(token, &handle, action));
-        Ok(Judged { verdicts: verdicts.collect::<storage::Result<_>>()?, file: Some(handle.key()) })
+        Ok(Judged { verdicts: verdicts.collect::<storage::Result<_>>()?, file: Some((handle.key(), handle.parent())) })
     }
 
     fn judge_action(&self, token: &Token, handle: &Handle, action: Action) -> storage::Result<Verdict> {

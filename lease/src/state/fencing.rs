@@ -153,10 +153,10 @@ impl State {
         !quarantined.is_empty() && scopes().iter().any(has)
     }
 
-    /// True if the file itself is in quarantine. It does not look at the file's folder.
+    /// True if a file is in quarantine, alone or with all entries of its `folder`.
     #[doc(hidden)]
-    pub fn is_file_quarantined(&self, file: &FileKey) -> bool {
-        self.is_quarantined(|| Scope::of_file(file, None))
+    pub fn is_file_quarantined(&self, file: &FileKey, folder: FileId) -> bool {
+        self.is_quarantined(|| Scope::of_file(file, Some(folder)))
     }
 
     pub(crate) fn awaits_fence(&self, line: &File, parked: &Parked) -> bool {

@@ -1,6 +1,6 @@
 //! Finds the opens and locks of other clients that block a user who has the permissions.
 
-use lease::{Access, FileInfo, FileKey, LeaseInfo, LockInfo, LockOwner, OpenInfo, OplockLevel, Share};
+use lease::{Access, FileId, FileInfo, FileKey, LeaseInfo, LockInfo, LockOwner, OpenInfo, OplockLevel, Share};
 use raft::Consistency;
 use rpc::proto::v1 as pb;
 use smb::Accounts;
@@ -81,12 +81,12 @@ impl CatalogNode {
     pub(super) async fn apply_conflicts(
         &self,
         accounts: Accounts<'_>,
-        file: FileKey,
+        (file, folder): (FileKey, FileId),
         verdicts: &mut [pb::AccessVerdict],
     ) -> Result<(), Status> {
         let read = move |state: &lease::State| {
             let found = state.file_info(&file).map(|info| (info, state.locks_on(&file), state.is_kept_from_all(&file)));
-            (state.is_file_quarantined(&file), found)
+            (state.is_file_quarantined(&file, folder), found)
         };
         let (is_quarantined, found) =
             self.coordinator.read(Consistency::Stale, read).await.map_err(|why| rpc::status::unavailable(&why))?;
