@@ -3,7 +3,8 @@
 import os
 import socket
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -11,7 +12,14 @@ from harness.cluster import AS_USER, EXPORTED, NODE_UID, Cluster, put
 from harness.host import PATIENCE, equal, run, suspend, until
 from harness.raw import outcome
 from harness.raw_nfs import opaque, words
-from harness.raw_smb import DISPOSITION, MAY_WRITE, OPEN_OR_NEW
+from harness.raw_smb import (
+    DELETE_ON_CLOSE,
+    DISPOSITION,
+    MAY_DELETE,
+    MAY_WRITE,
+    OPEN_OR_NEW,
+    Smb,
+)
 
 from once.clients import (
     ACL_ATTRIBUTE,
@@ -52,6 +60,30 @@ def check_nfs_has_not_sent_it_in_its_old_slot() -> None:
         client.move_to(NEXT)
         client.nfs.renew_session()
         client.rename()
+
+
+def check_a_rename_loses_to_a_deletion_that_has_its_open() -> None:
+    """`rm old` has opened the file, and `mv old new` comes before that open's close."""
+    with rotated_folder() as (cluster, folder), ThreadPoolExecutor(1) as pool:
+
+        def entries() -> int:
+            return int(max(member["applied_index"] or 0 for member in cluster.status()["members"]))
+
+        def race(rename: Callable[[], None]) -> str:
+            put(folder / "old", "first")
+            file = remover.open("folder/old", MAY_DELETE, options=DELETE_ON_CLOSE)
+            before, renaming = entries(), pool.submit(outcome, rename)
+            # Each try of the rename takes a log entry.
+            until("the rename has been tried", lambda: renaming.done() or entries() > before + 10)
+            remover.close(file)
+            status = renaming.result()
+            until("the file is deleted", lambda: not (folder / "old").exists())
+            return status
+
+        put(folder / "new", "second")
+        remover = Smb("alice", PLACE.share, cluster.host(RIVAL))
+        equal([race(kind(PLACE).rename) for kind in (Linux, Mac)], ["DELETE_PENDING"] * 2)
+        assert race(NfsClient(PLACE).rename) != "OK"
 
 
 def check_tcp_has_delivered_the_first_reply() -> None:

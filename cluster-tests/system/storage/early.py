@@ -1,8 +1,8 @@
 """Early answers, which are the default: what the log is spared, what other nodes see, and what a failure costs."""
 
+import itertools
 import json
 import signal
-import itertools
 import struct
 import sys
 import time

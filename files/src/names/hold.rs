@@ -107,6 +107,9 @@ impl Share {
             Hold::Early(EarlyChange { service, open, until, intent, done: false })
         } else if service.has_intents() {
             let file = intent.file.clone();
+            let own_open = intent.through.map(|(_, open)| open);
+            let acts_on_name = matches!(by, By::Nfs) || caller.waiter.request_key().is_some();
+            let renames_by_name = acts_on_name && matches!(intent.change, NameChange::Rename(_));
             let intent = Arc::new(intent.with_key(caller.waiter.request_key()));
             caller.waiter.note_key_sent();
             let mut line = ParkingBackoff::default();
@@ -124,6 +127,11 @@ impl Share {
             // Without an open, the table cannot refuse the change of an SMB session that has ended.
             if matches!(by, By::Unopened | By::Smb) && caller.waiter.has_gone() {
                 return Err(Error::Rejected(Rejection::Cancelled));
+            }
+            // A deletion at the close would follow the file to its new name, and both requests would
+            // succeed. So the rename starts again. The table refuses it once the file is marked.
+            if renames_by_name && service.is_about_to_be_deleted(file.clone(), own_open).await {
+                return Err(Error::Rejected(Rejection::BeingDeleted));
             }
             let is_in_use = match by {
                 By::Unopened => !service.holds_unopened(request).await,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use identity::Token;
-use lease::FileKey;
+use lease::{FileKey, Rejection};
 use storage::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty, PathNotFound};
 use storage::{Attributes, Case, Handle, Kind, Link, Relocation, SmbPath};
 use tenure_boxed::boxed;
@@ -90,6 +90,11 @@ impl Open {
                 Err(lost @ Error::File(storage::Error::NotFound)) => (None, Err(lost)),
                 Err(error) => return Err(error),
             };
+            let is_denied = result == Err(Error::Rejected(Rejection::AccessDenied));
+            if is_by_name && is_denied && caller.service.deletes(&self.key).await == Some(true) {
+                // After STATUS_ACCESS_DENIED, Linux deletes the file that has the new name.
+                return Err(Error::Rejected(Rejection::DeletePending));
+            }
             if let Some(result) = retry.finish(planned, result).await {
                 return result;
             }

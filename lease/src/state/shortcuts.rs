@@ -1,9 +1,10 @@
 //! The checks by which a server saves its client a wait for the log. The server reads them from its node's copy of the table (docs/caching.md).
 
+use crate::command::Access;
 use crate::custody::Folder;
 use crate::id::{FileKey, OpenId, RequestId};
 use crate::range::LockOwner;
-use crate::state::{File, Handle, HoldId, Own, State, directory};
+use crate::state::{File, Handle, HoldId, OpenRecord, Own, State, directory};
 
 impl State {
     /// True if the close of this open would change nothing but who has the file open. Only its server knows whether it has `written`.
@@ -50,6 +51,15 @@ impl State {
     pub fn has_other_opens(&self, file: &FileKey, own: OpenId) -> bool {
         let has_other = |record: &File| record.opens().iter().any(|open| open.id != own);
         self.index.streams_of(file.clone()).any(|stream| self.file(&stream).is_some_and(has_other))
+    }
+
+    /// True if a file is marked for deletion, or a connected client has opened it for nothing but
+    /// its deletion at the close. The open `own` does not count.
+    #[doc(hidden)]
+    pub fn is_about_to_be_deleted(&self, file: &FileKey, own: Option<OpenId>) -> bool {
+        let only_deletes = |open: &OpenRecord| open.delete_on_close && Access(open.access.0 & !Access::DELETE).is_stat();
+        let mut opens = self.file(file).into_iter().flat_map(File::opens);
+        self.deletes(file) || opens.any(|open| Some(open.id) != own && open.session.is_some() && only_deletes(open))
     }
 
     /// True if the intent of this request stands, and no client has its files open. An open for the change would then have been granted too.
