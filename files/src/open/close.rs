@@ -218,6 +218,11 @@ impl Open {
                 // name.
                 service.early_name_changes.fetch_add(recycles.into(), Ordering::SeqCst);
                 service.report_gone(self.key.clone()).await;
+                if recycles && service.table.with_custodian(|custodian, _| custodian.has_open(self.id)) == Some(true) {
+                    // An open in the bin recalls no folder. So the table would refuse it as pending
+                    // deletion until it has this close. It answers this request after the close.
+                    Box::pin(service.confirm(caller.session, self.id)).await.ok();
+                }
                 return Ok(synced?);
             }
             // A directory in which something was made meanwhile stays, and who wanted it gone is not told (MS-FSA 2.1.5.5).
