@@ -69,6 +69,12 @@ impl Connection {
     /// Waits until the client's machine has acknowledged all messages so far, or the connection has
     /// ended. False if a message may be lost.
     pub(crate) async fn await_delivery(&self) -> bool {
+        self.await_delivery_checked_every(Duration::MAX).await
+    }
+
+    /// Like [`await_delivery`](Self::await_delivery), with at most `pause_max` between two checks,
+    /// however much a check costs.
+    pub(crate) async fn await_delivery_checked_every(&self, pause_max: Duration) -> bool {
         while *self.queued() > 0 && !self.has_ended() {
             tokio::time::sleep(QUEUE_CHECKED_EVERY).await;
         }
@@ -80,7 +86,7 @@ impl Connection {
         loop {
             let sent = self.sender.bytes_sent();
             let counted_at = Instant::now();
-            let pause = self.sender.pause_between_looks().await;
+            let pause = self.sender.pause_between_looks().await.min(pause_max);
             let has_ended = tokio::time::timeout(pause, self.until_ended()).await.is_ok();
             let since = if has_ended { Instant::now() } else { counted_at };
             // The socket may have later bytes too, so this never overstates the acknowledged ones.

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::Life;
 use crate::connection::Connection;
-use crate::tcp::UNACKNOWLEDGED_MAX;
+use crate::tcp::{DELIVERY_CHECKED_EVERY, UNACKNOWLEDGED_MAX};
 
 impl Life {
     /// Vouches for a client until its machine has acknowledged the break that was just sent for a
@@ -39,8 +39,11 @@ impl Life {
         if !self.service.awaits_sign_from(session).await {
             return;
         }
+        // The node vouches for as long as it has not seen the delivery. So a late check would
+        // restart the table's wait for each open that Linux has forgotten.
+        let delivery = connection.await_delivery_checked_every(DELIVERY_CHECKED_EVERY);
         // The time is limited, because the queue of a busy connection may never become empty.
-        let delivery = timeout(UNACKNOWLEDGED_MAX, connection.await_delivery());
+        let delivery = timeout(UNACKNOWLEDGED_MAX, delivery);
         let _delivered_or_timed_out = self.service.vouch_during(session, share, delivery).await;
     }
 
