@@ -4,6 +4,7 @@
 //! lead to them. If they do not, the caller starts again from the names.
 
 mod hold;
+mod rival_deletion;
 mod special;
 mod unheld;
 

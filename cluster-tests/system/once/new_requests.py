@@ -4,7 +4,7 @@ import os
 import socket
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -36,6 +36,8 @@ from once.sweep import NEXT, RIVAL, SHARES, VICTIM, Sweep
 
 # A node sees within this time that TCP has delivered a reply.
 DELIVERY_SEEN_SECONDS = 4
+# Nothing shows that a rename waits for a deletion. If it arrives later than this, it fails too.
+RENAME_ARRIVES_SECONDS = 0.3
 PLACE = Place("alice", "strict", "folder", VICTIM)
 WITH_EARLY_ANSWERS = Place("alice", "plain", "folder", VICTIM)
 
@@ -62,19 +64,14 @@ def check_nfs_has_not_sent_it_in_its_old_slot() -> None:
         client.rename()
 
 
-def check_a_rename_loses_to_a_deletion_that_has_its_open() -> None:
-    """`rm old` has opened the file, and `mv old new` comes before that open's close."""
+def check_a_rename_fails_if_rm_has_already_opened_the_file() -> None:
     with rotated_folder() as (cluster, folder), ThreadPoolExecutor(1) as pool:
-
-        def entries() -> int:
-            return int(max(member["applied_index"] or 0 for member in cluster.status()["members"]))
 
         def race(rename: Callable[[], None]) -> str:
             put(folder / "old", "first")
             file = remover.open("folder/old", MAY_DELETE, options=DELETE_ON_CLOSE)
-            before, renaming = entries(), pool.submit(outcome, rename)
-            # Each try of the rename takes a log entry.
-            until("the rename has been tried", lambda: renaming.done() or entries() > before + 10)
+            renaming = pool.submit(outcome, rename)
+            wait([renaming], timeout=RENAME_ARRIVES_SECONDS)
             remover.close(file)
             status = renaming.result()
             until("the file is deleted", lambda: not (folder / "old").exists())
@@ -82,8 +79,17 @@ def check_a_rename_loses_to_a_deletion_that_has_its_open() -> None:
 
         put(folder / "new", "second")
         remover = Smb("alice", PLACE.share, cluster.host(RIVAL))
-        equal([race(kind(PLACE).rename) for kind in (Linux, Mac)], ["DELETE_PENDING"] * 2)
-        assert race(NfsClient(PLACE).rename) != "OK"
+        for kind in (Linux, Mac):
+            assert race(kind(PLACE).rename) in ("DELETE_PENDING", "NAME_NOT_FOUND")
+        assert race(NfsClient(PLACE).rename) in ("NOENT", "ACCESS")
+
+
+def check_a_rename_goes_ahead_if_a_program_keeps_its_delete_on_close_open() -> None:
+    with rotated_folder() as (cluster, folder):
+        put(folder / "old", "second")
+        holder = Smb("alice", PLACE.share, cluster.host(RIVAL))
+        holder.open("folder/old", MAY_DELETE, options=DELETE_ON_CLOSE)
+        Linux(PLACE).rename()
 
 
 def check_tcp_has_delivered_the_first_reply() -> None:

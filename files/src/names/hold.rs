@@ -8,6 +8,7 @@ use lease::{Intent, NameChange, OpenId, Rejection, Settlement};
 use storage::{ChangedFolders, Permit};
 use tenure_sdk::StandingIntent;
 
+use super::rival_deletion::RenamedFile;
 use super::{By, unheld};
 use crate::budget::ParkingBackoff;
 use crate::caller::Caller;
@@ -107,9 +108,7 @@ impl Share {
             Hold::Early(EarlyChange { service, open, until, intent, done: false })
         } else if service.has_intents() {
             let file = intent.file.clone();
-            let own_open = intent.through.map(|(_, open)| open);
-            let acts_on_name = matches!(by, By::Nfs) || caller.waiter.request_key().is_some();
-            let renames_by_name = acts_on_name && matches!(intent.change, NameChange::Rename(_));
+            let renamed = Box::pin(RenamedFile::after_rivals(caller, by, &intent)).await;
             let intent = Arc::new(intent.with_key(caller.waiter.request_key()));
             caller.waiter.note_key_sent();
             let mut line = ParkingBackoff::default();
@@ -128,10 +127,8 @@ impl Share {
             if matches!(by, By::Unopened | By::Smb) && caller.waiter.has_gone() {
                 return Err(Error::Rejected(Rejection::Cancelled));
             }
-            // A deletion at the close would follow the file to its new name, and both requests would
-            // succeed. So the rename starts again. The table refuses it once the file is marked.
-            if renames_by_name && service.is_about_to_be_deleted(file.clone(), own_open).await {
-                return Err(Error::Rejected(Rejection::BeingDeleted));
+            if let Some(renamed) = renamed {
+                Box::pin(renamed.check_is_not_deleted(&service)).await?;
             }
             let is_in_use = match by {
                 By::Unopened => !service.holds_unopened(request).await,

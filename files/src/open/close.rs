@@ -219,9 +219,12 @@ impl Open {
                 service.early_name_changes.fetch_add(recycles.into(), Ordering::SeqCst);
                 service.report_gone(self.key.clone()).await;
                 if recycles && service.table.with_custodian(|custodian, _| custodian.has_open(self.id)) == Some(true) {
-                    // An open in the bin recalls no folder. So the table would refuse it as pending
-                    // deletion until it has this close. It answers this request after the close.
-                    Box::pin(service.confirm(caller.session, self.id)).await.ok();
+                    // An open of the file in the bin does not recall its old folder. So other nodes
+                    // would see a pending deletion until the log has this close. The table answers
+                    // `confirm` after the close, and refuses it because the open is gone.
+                    if Box::pin(service.confirm(caller.session, self.id)).await == Err(Error::Unavailable) {
+                        tracing::debug!(file = %self.key, "the table has not confirmed the close of a recycled file");
+                    }
                 }
                 return Ok(synced?);
             }

@@ -92,7 +92,7 @@ impl Open {
             };
             let is_denied = result == Err(Error::Rejected(Rejection::AccessDenied));
             if is_by_name && is_denied && caller.service.deletes(&self.key).await == Some(true) {
-                // After STATUS_ACCESS_DENIED, Linux deletes the file that has the new name.
+                // After STATUS_ACCESS_DENIED, Linux would delete the rename's target and try again.
                 return Err(Error::Rejected(Rejection::DeletePending));
             }
             if let Some(result) = retry.finish(planned, result).await {

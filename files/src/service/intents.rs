@@ -70,12 +70,6 @@ impl Service {
         near.read(move |state| state.holds_unopened(request)).await.is_some_and(|(_, holds)| holds)
     }
 
-    /// See [`lease::State::is_about_to_be_deleted`].
-    pub(crate) async fn is_about_to_be_deleted(&self, file: FileKey, own: Option<OpenId>) -> bool {
-        let Some(near) = &self.near else { return false };
-        near.read(move |state| state.is_about_to_be_deleted(&file, own)).await.is_some_and(|(_, is_deleted)| is_deleted)
-    }
-
     /// Taken before the service looks a name up.
     pub(crate) fn names_mark(&self) -> NamesMark {
         NamesMark(self.intent_counts().map(|counts| counts.name_changes + self.early_name_changes.load(Ordering::SeqCst)))

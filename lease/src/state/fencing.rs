@@ -153,7 +153,7 @@ impl State {
         !quarantined.is_empty() && scopes().iter().any(has)
     }
 
-    /// True if a file is in quarantine, alone or with all entries of its `folder`.
+    /// True if the file is in quarantine, or all entries of its `folder` are.
     #[doc(hidden)]
     pub fn is_file_quarantined(&self, file: &FileKey, folder: FileId) -> bool {
         self.is_quarantined(|| Scope::of_file(file, Some(folder)))

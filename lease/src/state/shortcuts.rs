@@ -53,13 +53,12 @@ impl State {
         self.index.streams_of(file.clone()).any(|stream| self.file(&stream).is_some_and(has_other))
     }
 
-    /// True if a file is marked for deletion, or a connected client has opened it for nothing but
-    /// its deletion at the close. The open `own` does not count.
+    /// True if a connected client has a delete-on-close open of this file, without access to its data.
     #[doc(hidden)]
-    pub fn is_about_to_be_deleted(&self, file: &FileKey, own: Option<OpenId>) -> bool {
+    pub fn is_open_for_deletion(&self, file: &FileKey, ignored_open: Option<OpenId>) -> bool {
         let only_deletes = |open: &OpenRecord| open.delete_on_close && Access(open.access.0 & !Access::DELETE).is_stat();
         let mut opens = self.file(file).into_iter().flat_map(File::opens);
-        self.deletes(file) || opens.any(|open| Some(open.id) != own && open.session.is_some() && only_deletes(open))
+        opens.any(|open| Some(open.id) != ignored_open && open.session.is_some() && only_deletes(open))
     }
 
     /// True if the intent of this request stands, and no client has its files open. An open for the change would then have been granted too.

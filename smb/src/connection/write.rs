@@ -69,12 +69,12 @@ impl Connection {
     /// Waits until the client's machine has acknowledged all messages so far, or the connection has
     /// ended. False if a message may be lost.
     pub(crate) async fn await_delivery(&self) -> bool {
-        self.await_delivery_checked_every(Duration::MAX).await
+        self.await_delivery_with_max_pause(Duration::MAX).await
     }
 
     /// Like [`await_delivery`](Self::await_delivery), with at most `pause_max` between two checks,
     /// however much a check costs.
-    pub(crate) async fn await_delivery_checked_every(&self, pause_max: Duration) -> bool {
+    pub(crate) async fn await_delivery_with_max_pause(&self, pause_max: Duration) -> bool {
         while *self.queued() > 0 && !self.has_ended() {
             tokio::time::sleep(QUEUE_CHECKED_EVERY).await;
         }

@@ -3,13 +3,18 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use lease::{ClientGuid, ConnectionId, SessionId, ShareId};
 use tokio::time::timeout;
 
 use super::Life;
 use crate::connection::Connection;
-use crate::tcp::{DELIVERY_CHECKED_EVERY, UNACKNOWLEDGED_MAX};
+use crate::tcp::UNACKNOWLEDGED_MAX;
+
+/// The node has to see a break's delivery before `vouch_during` first vouches, after 500 ms.
+/// Each vouch restarts the table's wait for the opens that Linux has forgotten.
+const DELIVERY_PAUSE_MAX: Duration = Duration::from_millis(250);
 
 impl Life {
     /// Vouches for a client until its machine has acknowledged the break that was just sent for a
@@ -39,9 +44,7 @@ impl Life {
         if !self.service.awaits_sign_from(session).await {
             return;
         }
-        // The node vouches for as long as it has not seen the delivery. So a late check would
-        // restart the table's wait for each open that Linux has forgotten.
-        let delivery = connection.await_delivery_checked_every(DELIVERY_CHECKED_EVERY);
+        let delivery = connection.await_delivery_with_max_pause(DELIVERY_PAUSE_MAX);
         // The time is limited, because the queue of a busy connection may never become empty.
         let delivery = timeout(UNACKNOWLEDGED_MAX, delivery);
         let _delivered_or_timed_out = self.service.vouch_during(session, share, delivery).await;
