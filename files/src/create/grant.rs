@@ -80,6 +80,8 @@ pub(super) async fn grant(
     let mut granted = if let Some(early) = early::open(caller, share, wanted, target).await {
         Granted { opened: early.opened, asked_at, is_early: true, seal: early.seal, doubted_path: None }
     } else if caller.waiter.purpose().is_some()
+        // The search for a recycle bin can find the file under a name that a rival has given it.
+        && target.handle.path() == path
         && let Some(created) = Box::pin(brief::open(caller, share, wanted, target)).await?
     {
         return Ok(Decision::Unrecorded(created));
