@@ -62,7 +62,8 @@ impl Service {
     /// Answers an open without the log. None if the log has to decide.
     pub(crate) async fn open_early(&self, open: lease::Open) -> Option<OpenedEarly> {
         self.near.as_ref().filter(|near| near.rule_level() >= CUSTODY_SINCE)?;
-        let (folder, open) = (Folder::beside(&open.file, open.parent?), Arc::new(open));
+        let folder = Folder::beside(&open.file, open.parent?);
+        let open = Arc::new(open);
         let status = self.folder_status(folder).filter(|status| *status != FolderStatus::Unavailable)?;
         if status == FolderStatus::Held
             && let Some(early) = self.grant_early(Arc::clone(&open)).await
@@ -98,12 +99,14 @@ impl Service {
     }
 
     /// Reads the node's copy of the table, to find out whether a request for a folder would succeed.
-    /// The read ignores the changes that this server has ended.
+    /// `read` gets a borrower that ignores the renames and deletions which this server has finished.
     async fn read_as_borrower<T: Send + 'static>(
         &self,
         read: impl FnOnce(&State, &Borrower<'_>) -> T + Send + 'static,
     ) -> Option<T> {
-        let (server, table, deletions) = (self.table.id(), self.table.clone(), Arc::clone(&self.unconfirmed_deletions));
+        let server = self.table.id();
+        let table = self.table.clone();
+        let deletions = Arc::clone(&self.unconfirmed_deletions);
         let has_ended = move |change: StandingChange<'_>| match change {
             StandingChange::Intent(request) => table.seems_settled(request),
             StandingChange::Deletion(file) => deletions.lock().contains(file),

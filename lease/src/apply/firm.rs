@@ -21,7 +21,8 @@ impl State {
     /// such request, or if the log has to decide the open anyway.
     #[doc(hidden)]
     pub fn borrow_request_for(&self, open: &Open, borrower: &Borrower<'_>) -> Option<EarlyCommand> {
-        let (folder, server) = (Folder::beside(&open.file, open.parent?), borrower.server);
+        let folder = Folder::beside(&open.file, open.parent?);
+        let server = borrower.server;
         let grant = self.firm_grant(self.grant_for_only_open(open)?)?;
         let request = self.borrow_request(folder, &open.name, open.may_change(), borrower);
         let may_reclaim = self.has_to_name_reclaimer(&grant, server);

@@ -11,7 +11,7 @@ use crate::id::{FileKey, RequestId, ServerId};
 /// A change of a name that the table shows as under way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StandingChange<'a> {
-    /// An intent, named by the request that asked for it. It ends with a settlement.
+    /// The intent that the table has granted to this request. `IntentCommand::Settle` ends it.
     Intent(RequestId),
     /// The deletion of this file, which the table has ordered. It ends with `Command::Deleted`.
     Deletion(&'a FileKey),

@@ -100,7 +100,8 @@ impl State {
     }
 
     pub(super) fn would_lend_beside_leases(&self, folder: Folder, borrower: &Borrower<'_>) -> bool {
-        let (key, server) = (folder.key(), borrower.server);
+        let key = folder.key();
+        let server = borrower.server;
         let mut changes = self.intents_with(key.behind(), Role::Changing);
         let guarded = |file: &File| file.tally().conflicts(ENTERS.0, ENTERS.1);
         let server_of =

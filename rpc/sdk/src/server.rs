@@ -64,7 +64,7 @@ struct Inner {
     notices: mpsc::WeakSender<Notice>,
     free: SharedUses,
     custodian: SharedCustodian,
-    /// The sequence of each [`StandingIntent`] that exists.
+    /// The sequence numbers of the intents that this server holds and has not settled.
     standing_intents: Mutex<BTreeSet<Sequence>>,
     trouble: Trouble,
 }

@@ -12,8 +12,10 @@ use super::Life;
 use crate::connection::Connection;
 use crate::tcp::UNACKNOWLEDGED_MAX;
 
-/// The node has to see a break's delivery before `vouch_during` first vouches, after 500 ms.
-/// Each vouch restarts the table's wait for the opens that Linux has forgotten.
+/// The longest pause between two checks whether TCP has delivered a break.
+///
+/// After 500 ms without a known delivery, the node tells the table to restart its wait for the
+/// client. A later check would therefore delay each request that meets a forgotten open.
 const DELIVERY_PAUSE_MAX: Duration = Duration::from_millis(250);
 
 impl Life {

@@ -70,7 +70,7 @@ impl Server {
 
     /// Sends a deferred request now.
     pub(crate) fn hurry(&self, sequence: Sequence) {
-        // If the queue is full, the request still leaves within `LINGER`.
+        // A full queue drops this order. The session then sends the request after its usual delay.
         self.inner.orders.try_send(Order::Hurry { sequence: sequence.get() }).ok();
     }
 
