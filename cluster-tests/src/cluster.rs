@@ -15,7 +15,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use rpc::proto::v1;
 use rpc::proto::v1::admin_service_client::AdminServiceClient;
 use rpc::{Dialer, Tls};
-use tenure::local::{Launcher, Process, agreed_leader};
+use tenure_lab::local::{Launcher, Process, agreed_leader};
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 

@@ -266,7 +266,7 @@ async fn all_shares_served(cluster: &Cluster) -> Result<()> {
 /// Waits until the cluster follows the rules under which it lends folders.
 async fn custody_begins(cluster: &Cluster) -> Result<()> {
     let begun = Instant::now();
-    while cluster.status(0).await?.rule_level < lease::FIRM_CUSTODY_SINCE {
+    while cluster.status(0).await?.rule_level < lease::SERVING_SINCE {
         ensure!(begun.elapsed() < Duration::from_secs(60), "the leader does not raise the rule level");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }

@@ -8,7 +8,7 @@ use lease::{
     Access, Break, Caching, ClientGuid, Command, ConnectionId, FileId, FileKey, LeaseKey, LeaseRequest, LeaseRequestV2, Open,
     Outcome, ServerId, SessionId, Share, VolumeId,
 };
-use rpc::client::{Notice, Notices, Revoked, Server, ServerOptions};
+use tenure_sdk::{Notice, Notices, Revoked, Server, ServerOptions};
 use tokio::time::timeout;
 
 /// FILE_READ_DATA and FILE_WRITE_DATA (MS-SMB2 2.2.13.1.1).

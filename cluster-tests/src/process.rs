@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-pub use tenure::local::Process;
+pub use tenure_lab::local::Process;
 
 /// The resident memory of a process in bytes.
 pub fn resident(process: &Process) -> Result<u64> {

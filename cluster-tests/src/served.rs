@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use lease::{ClientGuid, LeaseKey};
 use smb::client::{Client, ClientError, Handle};
-use smb::wire::NtStatus;
-use smb::wire::create::CreateResponse;
+use smb_wire::wire::NtStatus;
+use smb_wire::wire::create::CreateResponse;
 use tempfile::TempDir;
-use tenure::local;
+use tenure_lab::local;
 use tokio::time::{sleep, timeout};
 
 use crate::cluster::{Cluster, Options, Smb};

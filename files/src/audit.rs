@@ -30,7 +30,6 @@ impl Audited {
     }
 
     /// Like [`Audited::log`], with the [folder](Share::home) at which the paths begin.
-    #[doc(hidden)]
     pub fn log_with_home(&self, (share, home): (&str, Option<&str>), (user, address): (&str, &str), result: &str) {
         let Audited { action, path, to } = self;
         tracing::info!(target: AUDIT_TARGET, action, user, address, share, home, path = path.as_str(), to = to.as_deref(), result);

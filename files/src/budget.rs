@@ -25,20 +25,16 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 pub use self::descriptors::{Descriptors, OF_CONNECTION, descriptor_refusals};
 pub(crate) use self::descriptors::{OF_CREATE, OF_SHARE, note_refusal};
-#[doc(hidden)]
 pub use self::kept::{Charged, Kept, OverBudget, budget_refusals, state_in_use};
 pub(crate) use self::listings::ListingTurn;
 use self::listings::Listings;
 pub use self::memory::{Memory, MemoryAccount, memory_in_use, memory_waits};
-#[doc(hidden)]
 pub use self::memory::{cache_bytes, memory_limit};
 pub(crate) use self::parking_backoff::ParkingBackoff;
 pub use self::parts::host;
-#[doc(hidden)]
 pub use self::parts::{Part, Parts, network};
 pub(crate) use self::queues::Queues;
 pub(crate) use self::readers::{Reader, Readers};
-#[doc(hidden)]
 pub use self::table::table_room;
 pub(crate) use self::table::{Account, Growth, TableBudget, TableReservation};
 use crate::posix::Searches;
@@ -170,7 +166,6 @@ impl Client {
     }
 
     /// True if both clients are in one [`network`].
-    #[doc(hidden)]
     pub fn shares_network_with(&self, other: &Client) -> bool {
         Arc::ptr_eq(&self.network, &other.network)
     }

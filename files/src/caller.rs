@@ -44,9 +44,7 @@ pub struct Caller<'a> {
 pub struct TooManyWaiting;
 
 /// The only request that a client sends through a new open before it closes that.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Purpose {
     /// None but the close.
     Close,
@@ -55,7 +53,6 @@ pub enum Purpose {
 }
 
 /// Tells a request that its client moves to another node.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct Departure {
     /// Cancelled before the node gives up the address that the request has come to.
@@ -75,7 +72,6 @@ pub trait Waiter: Debug + Send + Sync {
     /// True if the front end calls [`forget_lookup`](crate::posix::Inode::forget_lookup) on its inodes
     /// after each operation that can change a file. Until then an inode answers with the metadata
     /// that its lookup has read.
-    #[doc(hidden)]
     fn may_reuse_lookups(&self) -> bool {
         false
     }
@@ -103,7 +99,6 @@ pub trait Waiter: Debug + Send + Sync {
     }
 
     /// The counters of the client's session.
-    #[doc(hidden)]
     fn traffic(&self) -> Option<&SessionTraffic> {
         None
     }
@@ -114,13 +109,11 @@ pub trait Waiter: Debug + Send + Sync {
     }
 
     /// True if the request uses the POSIX extensions of SMB.
-    #[doc(hidden)]
     fn has_posix_extensions(&self) -> bool {
         false
     }
 
     /// How the client handles symbolic links.
-    #[doc(hidden)]
     fn link_view(&self) -> crate::LinkView {
         crate::LinkView::default()
     }
@@ -128,58 +121,48 @@ pub trait Waiter: Debug + Send + Sync {
     /// True if the client is saving this file through a link: it has made the file or a temporary
     /// file for it, or has tried to take its name. A listing ends that, because the deletion of a
     /// tree begins with one.
-    #[doc(hidden)]
     fn is_saving(&self, _path: &SmbPath) -> bool {
         false
     }
 
     /// The client has tried to give a file this real path through a link, and another file has it.
-    #[doc(hidden)]
     fn note_name_taken(&self, _path: &SmbPath) {}
 
     /// Set for an SMB client that repeats requests after a failover without marking them.
-    #[doc(hidden)]
     fn repeating_client(&self) -> Option<crate::RepeatingClient> {
         None
     }
 
     /// The purpose of the open that this request asks for, if the front end has its close already and answers both together.
-    #[doc(hidden)]
     fn purpose(&self) -> Option<Purpose> {
         None
     }
 
     /// The NFS request for which the table is to remember a change of names.
-    #[doc(hidden)]
     fn nfs_request(&self) -> Option<NfsRequest> {
         None
     }
 
     /// The key under which the table is to keep the outcome of this rename, link or removal.
-    #[doc(hidden)]
     fn request_key(&self) -> Option<RequestKey> {
         None
     }
 
     /// The service sends that key to the table. The front end has to end the record once the client
     /// has the reply.
-    #[doc(hidden)]
     fn note_key_sent(&mut self) {}
 
     /// True after [`note_key_sent`](Waiter::note_key_sent).
-    #[doc(hidden)]
     fn has_sent_key(&self) -> bool {
         false
     }
 
     /// The delegation that the client wants beside its lasting open, and the name for the delegation's own open.
-    #[doc(hidden)]
     fn wanted_delegation(&self) -> Option<(CreateGuid, Delegation)> {
         None
     }
 
     /// The table has granted that delegation. The front end has to close its open if the request fails, or opens another file after all.
-    #[doc(hidden)]
     fn note_delegated(&mut self, _file: FileKey, _open: OpenId) {}
 
     /// Ends a wait for other clients early.
@@ -193,13 +176,11 @@ pub trait Waiter: Debug + Send + Sync {
     }
 
     /// The signs that the client may repeat this request through another node.
-    #[doc(hidden)]
     fn departure(&self) -> Option<&Departure> {
         None
     }
 
     /// The request has made its file or folder.
-    #[doc(hidden)]
     fn note_made(&mut self) {}
 
     /// Ends the client's session, because the table may have an open that the client cannot close
@@ -218,13 +199,11 @@ pub trait Waiter: Debug + Send + Sync {
     fn note_slow_storage(&mut self) {}
 
     /// The memory that is reserved for the response, if none of it is in use yet.
-    #[doc(hidden)]
     fn unused_response_memory(&mut self) -> Option<&mut budget::Memory> {
         None
     }
 
     /// The storage has refused data for this cause. The request may fail with `DiskFull` because of it.
-    #[doc(hidden)]
     fn note_no_room(&mut self, _cause: NoRoom) {}
 
     /// The table has granted this open at this log index, so breaks of its lease may follow. None if the service asks again.
@@ -287,9 +266,9 @@ impl Caller<'_> {
         bytes: u64,
         adds: impl FnOnce(&lease::State) -> bool + Send + 'static,
     ) -> Result<Option<TableReservation>> {
-        let Some((origin, near)) = self.waiter.origin().zip(self.service.near.as_ref()) else { return Ok(None) };
+        let Some(origin) = self.waiter.origin() else { return Ok(None) };
         let account = Account::of(origin, origin.protocol == Protocol::Smb && self.token.is_anonymous());
-        match self.service.shares.table_budget.admit(near, self.service.id(), account, bytes).await {
+        match self.service.shares.table_budget.admit(&self.service.near, self.service.id(), account, bytes).await {
             Err(refusal) if Box::pin(self.service.read_table(adds)).await? => {
                 Account::note_refusal(origin);
                 Err(refusal.into())

@@ -36,7 +36,6 @@ use crate::audit::Audited;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::open::Open;
-use crate::repeats::NameEvent;
 use crate::service::{Maker, NamesMark};
 use crate::share::Share;
 use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions};
@@ -100,14 +99,10 @@ impl Share {
             (Err(Error::File(storage::Error::AccessDenied)), Some(wanted)) => Box::pin(link::open(caller, self, wanted)).await,
             (opened, _) => opened,
         };
-        if let Ok(Created { open, action, .. }) = &opened {
+        if let Ok(Created { open, .. }) = &opened {
             caller.hold(open);
-            caller.note_session();
-            if *action == CreateAction::Created {
-                caller.note_name(self, NameEvent::Given, &open.handle.table_path());
-            }
             if open.options.contains(CreateOptions::DELETE_ON_CLOSE) {
-                caller.note_name(self, NameEvent::Removed, &open.handle.table_path());
+                caller.note_removal(self, &open.handle.table_path());
             }
         }
         if let Some((path, deletes)) = audited {

@@ -43,10 +43,8 @@ mod unstored;
 pub use self::terms::*;
 pub use audit::{AUDIT_TARGET, Audited};
 pub use caller::{Caller, SilentWaiter, TooManyWaiting, Waiter};
-#[doc(hidden)]
 pub use caller::{Departure, Purpose};
 pub use config::{PIPES, ShareConfig};
-#[doc(hidden)]
 pub use create::AtSpecial;
 pub use create::{Created, PosixOpen, Reconnecting, Wanted};
 pub use error::{Error, Result};
@@ -54,29 +52,21 @@ pub use notify::{Notification, Watch};
 pub use open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, WriteAt};
 pub use rate::Rates;
 pub use recycle::Recycling;
-#[doc(hidden)]
 pub use repeats::{RepeatedChange, RepeatingClient};
-#[doc(hidden)]
 pub use rules::{ExportOptions, NfsSecurity, UnknownOption, UnknownSecurity};
 pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, UnixRules};
-#[doc(hidden)]
 pub use security::{Explanation, KerberosUser, Standing};
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::{Connecting, NotConnected, Share};
-#[doc(hidden)]
 pub use shares::{
     Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Round, is_at_or_below, is_wanted, may_chown,
     means_user,
 };
 pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
-#[doc(hidden)]
 pub use special::{
     FOLDER_MARK, FolderLinks, JUNCTION_MARK, LinkFollower, LinkView, SpecialFile, WINDOWS_TARGET, ea_bytes, reparse_tag,
 };
-#[doc(hidden)]
 pub use storage::{NoRoom, SnapshotFolder, Threads, without_private_characters};
-#[doc(hidden)]
 pub use tenure_sdk::waits;
-#[doc(hidden)]
 pub use traffic::SessionTraffic;
 pub use traffic::{Fault, LATENCY_BOUNDS_MICROS, Traffic, TrafficTotals};

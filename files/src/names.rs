@@ -6,7 +6,6 @@
 mod hold;
 mod rival_deletion;
 mod special;
-mod unheld;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

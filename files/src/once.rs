@@ -10,9 +10,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{
-    EarlierTry, Intent, IntentCommand, NameChange, NfsRequest, REQUEST_KEYS_SINCE, Rejection, RepeatCommand, RequestKey, State,
-};
+use lease::{EarlierTry, Intent, IntentCommand, NameChange, NfsRequest, Rejection, RepeatCommand, RequestKey, State};
 use storage::Handle;
 use tenure_boxed::boxed;
 use tenure_sdk::{CallError, PendingCall};
@@ -27,18 +25,11 @@ use crate::share::Share;
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 impl Service {
-    /// True once every node knows the keys of requests.
-    #[doc(hidden)]
-    pub fn has_request_keys(&self) -> bool {
-        self.near.as_ref().is_some_and(|near| near.rule_level() >= REQUEST_KEYS_SINCE)
-    }
-
     /// Tells the table that an NFS client has got no reply to the request in this slot.
-    #[doc(hidden)]
     #[boxed]
     pub async fn claim_request(&self, slot: u64) -> Result<()> {
         // Any machine can name a slot, so only a known one costs a log entry.
-        if self.has_request_keys() && self.read_table(move |state| state.has_request_in(slot)).await? {
+        if self.read_table(move |state| state.has_request_in(slot)).await? {
             self.ask_about_repeat(RepeatCommand::Claim { slot }).await?;
         }
         Ok(())
@@ -46,7 +37,6 @@ impl Service {
 
     /// Tells the table, with the next request, that the client will not repeat the request in this
     /// slot. None if the request was answered early, and the table has not heard of it.
-    #[doc(hidden)]
     pub fn forget_request(&self, slot: u64) -> Result<Option<PendingCall>> {
         if self.table.with_custodian(|custodian, _| custodian.take_unconfirmed(slot, |_| true)).flatten().is_some() {
             return Ok(None);
@@ -98,7 +88,6 @@ impl Service {
 impl Caller<'_> {
     /// True if the table has the record of a request in this slot, from any of the client's
     /// sessions.
-    #[doc(hidden)]
     #[boxed]
     pub async fn has_request_in(&self, slot: u64) -> Result<bool> {
         self.record_change_of_earlier_session(slot).await?;
@@ -141,7 +130,6 @@ impl Caller<'_> {
 
     /// Waits while another node still carries out the first try of an NFS creation. The repeat
     /// would otherwise collide with that node's entry, or remove it as unfinished.
-    #[doc(hidden)]
     #[boxed]
     pub async fn await_first_try(&mut self, request: NfsRequest) -> Result<()> {
         self.await_table(move |state| (!state.is_under_way(request)).then_some(())).await
@@ -170,7 +158,6 @@ impl Caller<'_> {
 impl Share {
     /// True if an earlier try has made the change of the caller's request, which then has to
     /// succeed without an action.
-    #[doc(hidden)]
     #[boxed]
     pub async fn was_done_before(&self, caller: &mut Caller<'_>) -> Result<bool> {
         let Some(key) = caller.waiter.request_key() else { return Ok(false) };

@@ -71,7 +71,6 @@ pub struct Open {
     /// Cancelled once no request can name it any more.
     pub closed: CancellationToken,
     /// The checksum with which its client can reclaim it, if it was granted early.
-    #[doc(hidden)]
     pub seal: Option<Seal>,
     pub(crate) handle: Arc<Handle>,
     /// Whether its file had other names too (hard links) when it was opened.
@@ -170,7 +169,6 @@ impl Open {
     }
 
     /// Charges the open's descriptors and memory to `client`. Call again after the path changes.
-    #[doc(hidden)]
     pub fn charge_to(&self, client: &Arc<Client>) {
         self.reader.as_ref().map_or(&self.descriptors, |reader| &reader.descriptors).assign(client);
         *self.charged.lock() = Some(client.charge_anyway(Kept::of_handle(&self.handle)));
@@ -182,7 +180,6 @@ impl Open {
     }
 
     /// True if it only looks at attributes, so that its id is one of this node.
-    #[doc(hidden)]
     pub fn is_for_attributes(&self) -> bool {
         self.look.is_some()
     }
@@ -194,7 +191,6 @@ impl Open {
     }
 
     /// The share and the path, as the lists of open files show them.
-    #[doc(hidden)]
     pub fn listed_path(&self) -> String {
         format!("{}\\{}", self.share.listed_top(), self.path().for_operators())
     }

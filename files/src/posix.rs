@@ -25,20 +25,16 @@ use std::sync::Arc;
 
 use identity::Token;
 use lease::{FileId, FileKey, OpenId};
-#[doc(hidden)]
 pub use storage::Window;
 use storage::{FoundObject, Handle, Object};
 use tenure_boxed::boxed;
 
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
-#[doc(hidden)]
 pub use self::delegations::{NfsListener, NfsNotice};
 pub use self::lasting::{Holdings, OpenRequest};
 use self::lookup_metadata::LookupMetadata;
-#[doc(hidden)]
 pub use self::nfs3::TRANSIENT_OPEN_IDLE;
 pub(crate) use self::search::Searches;
-#[doc(hidden)]
 pub use self::versions::VersionId;
 pub(crate) use self::versions::VersionPaths;
 use self::versions::VersionPlace;
@@ -98,9 +94,7 @@ impl Share {
 
     /// Tells the volume which records it has to keep for NFS file handles.
     pub(crate) fn follow_exports(&self, service: &Service) {
-        let is_exported = service.shares.is_exported(self.volume.id());
-        self.volume.keep_places(is_exported);
-        self.volume.keep_places_compact(is_exported && service.has_delegations());
+        self.volume.keep_places(service.shares.is_exported(self.volume.id()));
     }
 
     async fn find_inode<F: Into<FoundObject>>(
@@ -208,7 +202,6 @@ impl Inode {
     }
 
     /// The price of keeping this inode, with its path and the ACLs above it.
-    #[doc(hidden)]
     pub fn as_kept(&self) -> Kept {
         self.handle().map_or(Kept::Open(0), |handle| Kept::of_handle(handle))
     }
@@ -267,7 +260,6 @@ impl Inode {
     }
 
     /// The inodes of its file system that users may still take, that are free, and all.
-    #[doc(hidden)]
     #[boxed]
     pub async fn inode_counts(&self, caller: &mut Caller<'_>) -> Result<[u64; 3]> {
         caller.enter_as_machine(&self.share)?;
@@ -327,7 +319,6 @@ impl Inode {
     }
 
     /// True if the users of one client get different listings of this folder.
-    #[doc(hidden)]
     pub fn is_listed_per_user(&self) -> bool {
         self.is_snapshot_list() || self.share.config().hide_unreadable || may_be_parent_of_bins(&self.path())
     }
@@ -378,7 +369,6 @@ impl Inode {
     }
 
     /// The folder above this one in a view of the share, which may reach above the user's home.
-    #[doc(hidden)]
     #[boxed]
     pub async fn parent_in(&self, caller: &mut Caller<'_>, view: &Arc<Share>) -> Result<Option<Inode>> {
         self.require(caller, AccessMask::EXECUTE).await?;

@@ -23,14 +23,12 @@ const NAMES_MAX: u32 = 20;
 
 /// The settings of a share's recycle bins.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Recycling {
     /// How long a file stays in a bin. None keeps it until its user deletes it there.
     pub age: Option<Duration>,
     /// The deletion of a file is final if it has such a name, or lies in a folder that has.
     pub except: Vec<Pattern>,
     /// A longer `age` from before an operator's change, and the time until which that counts.
-    #[doc(hidden)]
     pub former: Option<(Option<Duration>, SystemTime)>,
 }
 

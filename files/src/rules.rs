@@ -23,7 +23,6 @@ use crate::terms::AccessMask;
 
 /// All settings of a share. It derefs to those that a node's file can have.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 #[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own, as an operator writes it")]
 pub struct ShareSpec {
     /// The settings that a node's file can have.
@@ -59,31 +58,24 @@ pub struct ShareSpec {
     /// The networks whose clients may mount it with NFS. An empty list lets none in.
     pub nfs: Vec<IpNet>,
     /// The options of the networks in `nfs`.
-    #[doc(hidden)]
     pub nfs_options: BTreeMap<IpNet, ExportOptions>,
     /// Root of an NFS client acts as `nobody`.
     pub nfs_root_squash: bool,
     /// The least protection that an NFS request needs.
-    #[doc(hidden)]
     pub nfs_security: NfsSecurity,
     /// NFS clients get delegations.
     pub nfs_delegations: bool,
     /// NFS clients find previous versions in `.snapshot`.
-    #[doc(hidden)]
     pub nfs_snapshots: bool,
     /// Clients may also use NFS 3.
-    #[doc(hidden)]
     pub nfs3: bool,
     /// The absolute paths under which NFS clients find it, besides its name.
-    #[doc(hidden)]
     pub nfs_paths: Vec<String>,
     /// SMB clients may use it.
-    #[doc(hidden)]
     pub smb: bool,
     /// The folder with the snapshots of its volume. None means those of CephFS.
     pub snapshots: Option<SnapshotFolder>,
     /// Why the last snapshot of its schedule has failed, or has left older ones behind.
-    #[doc(hidden)]
     pub schedule_problem: Option<String>,
     /// The size that clients see, in bytes. CephFS enforces it.
     pub size: Option<u64>,
@@ -98,7 +90,6 @@ pub struct ShareSpec {
     /// The bytes that they may read and write in a second.
     pub max_bandwidth: Option<u64>,
     /// The names in `allow`, `deny` and the other keys of access that are not in the catalog, with their SIDs. The host may know their Unix ids.
-    #[doc(hidden)]
     pub foreign_names: Vec<(String, Sid)>,
     /// Macs can keep their backups on it.
     pub time_machine: bool,
@@ -120,8 +111,7 @@ pub struct ShareSpec {
     /// The node logs who changes which file, and each refusal.
     pub audit: bool,
     /// The share lacks the key `early_answers`, and is not continuously available. So it gets early
-    /// answers from rule level 22 on.
-    #[doc(hidden)]
+    /// answers, although Linux does not get them for its opens.
     pub early_by_default: bool,
     /// It is a record of the cluster's catalog, so every node with a file service has it, or is about to.
     pub of_catalog: bool,
@@ -131,7 +121,6 @@ pub struct ShareSpec {
 
 /// The home folders that a client can name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Homes {
     /// Only that of its own user.
     Own,
@@ -141,7 +130,6 @@ pub enum Homes {
 
 /// Settings of the whole server that can change while it runs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ServerRules {
     /// Every session has to encrypt.
     pub encrypt: bool,
@@ -295,8 +283,8 @@ impl ShareSpec {
         }
     }
 
-    /// True if the share has early answers once the rule level allows them.
-    pub(crate) fn allows_early_answers(&self) -> bool {
+    /// True if the share has early answers, by its key or by default.
+    pub(crate) fn answers_early(&self) -> bool {
         self.early_answers || self.early_by_default
     }
 

@@ -14,7 +14,6 @@ use crate::{extended, security};
 
 /// The direction of a conversion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Direction {
     /// From Samba's formats.
     FromSamba,
@@ -57,7 +56,6 @@ pub fn convert(
 ///
 /// # Errors
 /// A sentence that says why the share or the backup cannot be used.
-#[doc(hidden)]
 pub fn restore_streams(
     share: &ShareSpec,
     inside: &Path,

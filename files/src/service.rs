@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use lease::{AddressOffer, Command, Custodian, FileKey, Incarnation, IntentCounts, MACS_SINCE, ServerId};
+use lease::{AddressOffer, Command, Custodian, FileKey, Incarnation, IntentCounts, ServerId};
 use parking_lot::Mutex;
 use rpc::NearTable;
 use tenure_boxed::boxed;
@@ -49,8 +49,8 @@ pub struct Service {
     /// The node's shares. They outlast the incarnation.
     pub shares: Arc<Shares>,
     pub(crate) table: Server,
-    /// The copy of the table in this process, if there is one.
-    pub(crate) near: Option<NearTable>,
+    /// The copy of the table in this process.
+    pub(crate) near: NearTable,
     /// Changes of files that are under way, each until the table has heard that it is made.
     pub(crate) changes: TaskTracker,
     pub(crate) nfs_listener: OnceLock<Box<dyn NfsListener>>,
@@ -59,7 +59,7 @@ pub struct Service {
     pub(crate) begun: Instant,
     seed: Option<NonZeroU64>,
     /// The counts of that copy's intents.
-    intent_counts: Option<watch::Receiver<IntentCounts>>,
+    intent_counts: watch::Receiver<IntentCounts>,
     /// Counts this node's early renames, early links and moves to a recycle bin. The table does not
     /// count them, and an open that overlaps one has to check its file's name again.
     pub(crate) early_name_changes: AtomicU64,
@@ -85,21 +85,15 @@ impl Service {
     #[boxed]
     pub async fn start(
         shares: Arc<Shares>,
-        near: Option<NearTable>,
+        near: NearTable,
         options: ServerOptions,
         contended_pause: Duration,
     ) -> std::result::Result<(Arc<Service>, Notices), ClientError> {
         let (table, notices) = Server::start(options).await?;
         // A share with early answers may be added at any time, and the custodian has to have seen every request.
         table.set_custodian(Custodian::new(contended_pause));
-        let seed = match &near {
-            Some(near) => near.seed().await.map_err(|why| ClientError::Unavailable(why.to_string()))?,
-            None => None,
-        };
-        let intent_counts = match &near {
-            Some(near) => near.intent_counts().await,
-            None => None,
-        };
+        let seed = near.seed().await.map_err(|why| ClientError::Unavailable(why.to_string()))?;
+        let intent_counts = near.intent_counts().await.map_err(|why| ClientError::Unavailable(why.to_string()))?;
         let (attachment, reports) = (table.attachment(), Arc::new(Semaphore::new(REPORTS_MAX)));
         let (changes, creating, looks, unlocked, connection_last, stops) = Default::default();
         let service = Arc::new(Service {
@@ -125,15 +119,18 @@ impl Service {
             stops,
         });
         service.shares.fencing.calls.supersede_jobs();
-        if let Some(counts) = service.intent_counts.clone() {
-            tokio::spawn(Service::follow_intents(Arc::downgrade(&service), counts));
-        }
+        tokio::spawn(Service::follow_intents(Arc::downgrade(&service), service.intent_counts.clone()));
         Ok((Arc::clone(&service), Notices::new(service, notices)))
     }
 
     /// The id of this node's server in the table.
     pub fn id(&self) -> ServerId {
         self.table.id()
+    }
+
+    /// The copy of the table in this process.
+    pub fn near(&self) -> &NearTable {
+        &self.near
     }
 
     /// The number of this incarnation.
@@ -144,14 +141,6 @@ impl Service {
     /// The [seed](lease::State::seed) of the cluster's table.
     pub fn seed(&self) -> Option<NonZeroU64> {
         self.seed
-    }
-
-    /// True once every node answers Apple's extensions. A Mac gives up a mount if the node that it reconnects to does not.
-    #[boxed]
-    pub async fn serves_macs(&self) -> bool {
-        let Some(near) = &self.near else { return true };
-        // This node's copy of the table may lag behind that of the Mac's last node.
-        near.rule_level() >= MACS_SINCE || near.read_newest(|state| state.rule_level() >= MACS_SINCE).await == Some(true)
     }
 
     /// Until when the cluster counts this incarnation as alive.
@@ -196,7 +185,6 @@ impl Service {
     }
 
     /// The extra time that [`stop`](Service::stop) may need to sync the writes of durable opens.
-    #[doc(hidden)]
     pub fn stores_within(&self) -> Duration {
         if self.shares.unstored_opens() == 0 { Duration::ZERO } else { crate::unstored::STORES_WITHIN }
     }

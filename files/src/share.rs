@@ -125,7 +125,6 @@ impl Share {
 
     /// A random number that changes whenever unsynced writes may have been lost: when the node
     /// opens the share's volume anew, and when a sync or a close of any of its files fails.
-    #[doc(hidden)]
     pub fn write_generation(&self) -> u64 {
         self.generation.wrapping_add(self.volume.failed_write_backs())
     }

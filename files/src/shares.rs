@@ -92,10 +92,6 @@ pub struct Shares {
     device_checks: pace::DeviceChecks,
 }
 
-// Programs may rely on this. Each change of a share's state is one step.
-impl std::panic::UnwindSafe for Shares {}
-impl std::panic::RefUnwindSafe for Shares {}
-
 /// What the shares know once their node runs.
 #[derive(Debug)]
 struct Running {
@@ -214,7 +210,7 @@ impl Shares {
         users: Users,
         service: watch::Receiver<Option<Arc<Service>>>,
     ) -> BoxFuture<'_, ()> {
-        let cluster = cluster::NodeCluster::new(near.clone(), self.members.subscribe(), service.clone());
+        let cluster = cluster::NodeCluster::new(service.clone());
         self.running.get_or_init(|| Running {
             node: near.node().to_string(),
             near: near.clone(),
@@ -223,6 +219,8 @@ impl Shares {
             service,
         });
         Box::pin(async move {
+            // Below that level an older node may serve the folders, and it cannot read what this one writes.
+            near.await_serving_level().await;
             let signals = self.signals.follow(&near, &others);
             let (members, sweep) = (members::follow(self, &near, &others), self.fencing.unstored.sweep(&self.fencing.calls));
             let budget = self.table_budget.follow(self, &near, &others);
@@ -267,13 +265,11 @@ impl Slot {
     }
 
     /// The reads and writes that its rate limits have let through on this node.
-    #[doc(hidden)]
     pub fn limited(&self) -> crate::Rates {
         self.registration.limiter.passed()
     }
 
     /// Says what each other node has lately used of its rate limits, in a second.
-    #[doc(hidden)]
     pub fn note_rates_elsewhere(&self, others: Vec<crate::Rates>) {
         self.registration.limiter.note_others(others);
     }

@@ -103,7 +103,6 @@ pub fn ea_bytes(stat: &Stat) -> u32 {
 impl Share {
     /// True if an SMB client sees special files. A POSIX client follows links itself, so
     /// `follow_symlinks` does not concern it.
-    #[doc(hidden)]
     pub fn shows_specials(&self, has_posix_extensions: bool) -> bool {
         let config = self.config();
         config.unix_files && (has_posix_extensions || !config.follow_symlinks)

@@ -8,7 +8,6 @@ pub use terms::access::{AccessMask, SecurityInformation, ShareAccess};
 pub use terms::change::{Change, ChangeAction, CompletionFilter};
 pub use terms::create::{CreateAction, CreateDisposition, CreateOptions};
 // Files keep their extended attributes in the format of MS-FSCC.
-#[doc(hidden)]
 pub use storage::EA_BYTES_MAX;
 pub(crate) use terms::ea as ea_format;
 pub use terms::ea::FullEa;

@@ -5,7 +5,6 @@ mod session;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-#[doc(hidden)]
 pub use self::session::SessionTraffic;
 
 /// The upper bounds of the latency's buckets, in microseconds. There are few, since a node may have a thousand shares.
@@ -13,7 +12,6 @@ pub const LATENCY_BOUNDS_MICROS: [u64; 6] = [250, 1_000, 10_000, 100_000, 1_000_
 
 /// Why a request has failed, as far as operators care.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Fault {
     /// The user lacks a right.
     Denied,
@@ -41,7 +39,6 @@ pub struct Traffic {
 
 /// Their values since the node began to list the share.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TrafficTotals {
     /// Requests that were answered.
     pub requests: u64,

@@ -165,14 +165,9 @@ impl TrackedOpen {
 }
 
 impl Unstored {
-    /// The sender of orders. None below rule level 19, where the table does not track writes.
-    pub(crate) fn active_orders(&self) -> Option<&Arc<dyn FenceOrders>> {
-        self.orders.get().filter(|orders| orders.knows_writes())
-    }
-
     /// Reports the opens' writes to the table. Returns false if the report may not have arrived.
     pub(crate) async fn report(&self, writes: Writes, opens: Vec<WrittenOpen>) -> bool {
-        let Some(orders) = self.active_orders() else { return writes != Writes::Lost || opens.is_empty() };
+        let Some(orders) = self.orders.get() else { return writes != Writes::Lost || opens.is_empty() };
         for part in opens.chunks(OPENS_PER_ORDER_MAX) {
             if !orders.note_writes(writes, part.to_vec()).await {
                 return false;

@@ -35,23 +35,24 @@
 /// | 27 | the opens of SMB clients outlast a drain or the loss of their server, with their locks and leases |
 pub const RULE_LEVEL: u32 = 27;
 
+/// A node serves clients only from this rule level on. Below it, the node applies the log by the
+/// older rules, and takes part in Raft.
+pub const SERVING_SINCE: u32 = 27;
+
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
 /// From this rule level on there is free use.
-pub const FREE_USE_SINCE: u32 = 3;
+pub(crate) const FREE_USE_SINCE: u32 = 3;
 /// From this rule level on paths can be longer than stream names.
 pub(crate) const LONG_PATHS_SINCE: u32 = 4;
-/// Nodes that take part in this rule level read stored file ids and large ACLs.
-#[doc(hidden)]
-pub const STORED_IDS_SINCE: u32 = 4;
 /// From this rule level on servers hand work over to each other.
-pub const FAILOVER_SINCE: u32 = 5;
+pub(crate) const FAILOVER_SINCE: u32 = 5;
 /// The rule level that brought custody.
-pub const CUSTODY_SINCE: u32 = 6;
+pub(crate) const CUSTODY_SINCE: u32 = 6;
 /// From this rule level on a table gets a [seed](crate::State::seed) when its first server starts.
-pub const SEED_SINCE: u32 = 7;
+pub(crate) const SEED_SINCE: u32 = 7;
 /// From this rule level on [`Command::Evict`](crate::Command::Evict) also frees the client's NFS locks.
-pub const NFS_EVICTION_SINCE: u32 = 7;
+pub(crate) const NFS_EVICTION_SINCE: u32 = 7;
 /// From this rule level on free use beside NFS locks and delegations raises no false violation.
 pub(crate) const FREE_USE_BESIDE_NFS_SINCE: u32 = 7;
 /// From this rule level on the table notes that a server's node was removed.
@@ -61,102 +62,45 @@ pub const PROMISES_SINCE: u32 = 8;
 /// From this rule level on the table has a catalog, and carries out an [`Order`](crate::Order).
 pub const CATALOG_SINCE: u32 = 9;
 /// From this rule level on the table knows [lasting opens](crate::Open::lasting).
-pub const LASTING_SINCE: u32 = 10;
+pub(crate) const LASTING_SINCE: u32 = 10;
 /// From this rule level on every SMB server of the cluster answers Apple's extensions, and knows snapshots.
-pub const MACS_SINCE: u32 = 11;
+pub(crate) const MACS_SINCE: u32 = 11;
 /// From this rule level on the table knows [intents](crate::Intent).
 pub const INTENTS_SINCE: u32 = 12;
 /// From this rule level on the opens of named streams can forbid or delay the deletion of their file.
 pub(crate) const STREAMS_SHARE_DELETION_SINCE: u32 = 12;
 /// From this rule level on the table knows [fences](crate::FenceOrder).
-pub const FENCING_SINCE: u32 = 13;
+pub(crate) const FENCING_SINCE: u32 = 13;
 /// From this rule level on a file can have an open for each client of the largest sites.
 pub(crate) const MANY_OPENS_SINCE: u32 = 14;
-/// From this rule level on every node signals the writes to its change journals.
-#[doc(hidden)]
-pub const SIGNALS_SINCE: u32 = 14;
 /// From this rule level on a volume can have both promises and lent folders.
-#[doc(hidden)]
-pub const PROMISES_BESIDE_CUSTODY_SINCE: u32 = 15;
-/// From this rule level on every node knows the catalog's computer account, administrators and id map.
-#[doc(hidden)]
-pub const MEMBERSHIP_SINCE: u32 = 16;
-/// From this rule level on every node knows recycle bins, shares for guests only and preferred encryption, enforces a share's size, and speaks NFS 4.2.
-#[doc(hidden)]
-pub const QUOTAS_SINCE: u32 = 17;
+pub(crate) const PROMISES_BESIDE_CUSTODY_SINCE: u32 = 15;
 /// From this rule level on the table knows [`NfsCommand`](crate::NfsCommand), and every node reads the compact index of NFS file handles.
-pub const DELEGATIONS_SINCE: u32 = 18;
+pub(crate) const DELEGATIONS_SINCE: u32 = 18;
 /// From this rule level on the table knows the [`Writes`](crate::Writes) of each durable open, and
 /// nodes answer `TryStorage`.
-#[doc(hidden)]
-pub const OUTAGES_SINCE: u32 = 19;
+pub(crate) const OUTAGES_SINCE: u32 = 19;
 /// From this rule level on the limits on byte-range locks are higher, because a database may hold
 /// all of its locks through one open.
 pub(crate) const MANY_LOCKS_SINCE: u32 = 20;
-/// From this rule level on every node answers `ReportTableUse`.
-#[doc(hidden)]
-pub const TABLE_BUDGET_SINCE: u32 = 20;
-/// From this rule level on every node reads a file's id, attributes and ACL from one extended
-/// attribute.
-#[doc(hidden)]
-pub const BUNDLES_SINCE: u32 = 21;
 /// From this rule level on the table knows [`EarlyCommand`](crate::EarlyCommand).
 #[doc(hidden)]
 pub const FIRM_CUSTODY_SINCE: u32 = 22;
 /// From this rule level on an open's writes stay tracked when its share becomes continuously
 /// available.
 pub(crate) const WRITES_STAY_TRACKED_SINCE: u32 = 22;
-/// From this rule level on every node knows the options of an exported network, and applies `allow`,
-/// `read` and `deny` to NFS.
-#[doc(hidden)]
-pub const EXPORT_RULES_SINCE: u32 = 23;
-/// From this rule level on every node takes an NFS client's umask, and keeps users out of a folder
-/// that a mode has closed on a share with Windows permissions.
-#[doc(hidden)]
-pub const MODES_SINCE: u32 = 23;
 /// From this rule level on every node serves reparse points and the POSIX extensions of SMB, and
 /// answers `FindNameChanges`.
-#[doc(hidden)]
-pub const UNIX_FILES_SINCE: u32 = 24;
+pub(crate) const UNIX_FILES_SINCE: u32 = 24;
 /// From this rule level on a kept open gives way if its client is back and does not reconnect it.
 pub(crate) const ABANDONED_OPENS_SINCE: u32 = 24;
-/// From this rule level on every node serves NFS with Kerberos, and enforces the level that a share
-/// demands.
-#[doc(hidden)]
-pub const NFS_KERBEROS_SINCE: u32 = 25;
-/// From this rule level on every node refuses the logon of a disabled user.
-#[doc(hidden)]
-pub const DISABLED_USERS_SINCE: u32 = 26;
-/// From this rule level on every node answers the calls of `management.proto`.
-#[doc(hidden)]
-pub const MANAGEMENT_SINCE: u32 = 26;
 /// From this rule level on the table knows [`FailoverCommand`](crate::FailoverCommand), and keeps
 /// stranded opens.
-#[doc(hidden)]
-pub const STRANDED_OPENS_SINCE: u32 = 27;
+pub(crate) const STRANDED_OPENS_SINCE: u32 = 27;
 /// From this rule level on the table knows [`RequestKey`](crate::RequestKey), and holds the files
 /// of such a request while its change is in doubt.
-#[doc(hidden)]
-pub const REQUEST_KEYS_SINCE: u32 = 27;
+pub(crate) const REQUEST_KEYS_SINCE: u32 = 27;
 /// From this rule level on the blocking locks of a file leave room for its other parked requests.
 pub(crate) const BLOCKING_LOCKS_APART_SINCE: u32 = 27;
 /// From this rule level on every node knows a new file that has no owner or ACL yet.
-#[doc(hidden)]
-pub const UNFINISHED_FILES_SINCE: u32 = 27;
-/// From this rule level on every node delays the deletions of a shorter retention.
-#[doc(hidden)]
-pub const RETENTION_GRACE_SINCE: u32 = 27;
-/// From this rule level on every node reads extended attributes that are stored beside the streams
-/// of their file.
-#[doc(hidden)]
-pub const LARGE_ATTRIBUTES_SINCE: u32 = 27;
-/// From this rule level on every node knows a share's key `nfs_snapshots`.
-#[doc(hidden)]
-pub const NFS_SNAPSHOTS_KEY_SINCE: u32 = 27;
-/// From this rule level on every node reconnects an open whose path has a symbolic link.
-#[doc(hidden)]
-pub const FOLLOWED_LINKS_SINCE: u32 = 27;
-/// From this rule level on every node serves NFS 3, and knows the keys `nfs3`, `nfs_path` and `smb`
-/// and the export options `secure` and `insecure`.
-#[doc(hidden)]
-pub const NFS3_SINCE: u32 = 27;
+pub(crate) const UNFINISHED_FILES_SINCE: u32 = 27;

@@ -55,6 +55,14 @@ pub const OPTION_BEHIND_LINK: u32 = 1 << 25;
 /// Like [`OPTION_BEHIND_LINK`], for a link that is the last name of the path.
 #[doc(hidden)]
 pub const OPTION_NAMED_BY_LINK: u32 = 1 << 24;
+/// The bits that only a node's own file service sets. A node clears them in the opens of external
+/// servers.
+#[doc(hidden)]
+pub const INTERNAL_OPTIONS: u32 =
+    OPTION_POSIX | OPTION_MAY_BE_ABANDONED | OPTION_MAY_BE_REPEATED | OPTION_BEHIND_LINK | OPTION_NAMED_BY_LINK;
+/// The bits of CreateOptions that a client may set. SMB reserves the top byte (MS-SMB2 2.2.13).
+const CLIENT_OPTIONS: u32 = 0x00FF_FFFF;
+const _: () = assert!(CLIENT_OPTIONS & (INTERNAL_OPTIONS | LASTING | LONG_TIMEOUT | POSIX_RENAME) == 0);
 const FIRST_BUCKET: u64 = 1 << 63;
 
 /// A server's request under its real name.
@@ -104,6 +112,8 @@ pub(crate) struct Features {
     pub(crate) posix: bool,
     /// See [`OPTION_MAY_BE_ABANDONED`].
     pub(crate) may_be_abandoned: bool,
+    /// See [`OPTION_MAY_BE_REPEATED`].
+    pub(crate) may_be_repeated: bool,
 }
 
 impl Features {
@@ -115,6 +125,7 @@ impl Features {
             posix_rename: has(POSIX_RENAME),
             posix: has(OPTION_POSIX),
             may_be_abandoned: has(OPTION_MAY_BE_ABANDONED),
+            may_be_repeated: has(OPTION_MAY_BE_REPEATED),
         }
     }
 
@@ -126,6 +137,7 @@ impl Features {
             posix_rename: self.posix_rename && rule_level >= MACS_SINCE,
             posix: self.posix && rule_level >= UNIX_FILES_SINCE,
             may_be_abandoned: self.may_be_abandoned && rule_level >= ABANDONED_OPENS_SINCE,
+            may_be_repeated: self.may_be_repeated,
         }
     }
 }
@@ -159,15 +171,15 @@ impl Open {
     /// Takes the CreateOptions of an SMB client, without the bits that SMB reserves and that the table uses for itself.
     ///
     /// ```
-    /// let open = lease::Open::default().with_options_of_client(0xe000_0040);
+    /// let open = lease::Open::default().with_options_of_client(0xff00_0040);
     /// assert_eq!(open.options, 0x40);
     /// ```
     #[must_use]
     pub fn with_options_of_client(self, options: u32) -> Open {
-        Open { options: options & !(LASTING | LONG_TIMEOUT | POSIX_RENAME), ..self }
+        Open { options: options & CLIENT_OPTIONS, ..self }
     }
 
-    /// Makes this the request for a lasting open of an NFSv4 client, from rule level [`LASTING_SINCE`](crate::LASTING_SINCE).
+    /// Makes this the request for a lasting open of an NFSv4 client.
     ///
     /// Such an open caches nothing itself, and blocks no rename by a [`ForeignAccess`](crate::ForeignAccess). It outlives its session for the
     /// `lease_time`, and a [`Reconnect`](crate::Reconnect) with its `name` takes it back. The client's NFS locks on a file end with its

@@ -325,7 +325,7 @@ impl Client {
 
     /// Frees the locks that its former node has reserved for it.
     async fn release_stand_ins(&self, service: &Service) -> files::Result<()> {
-        if self.states.lock().opens.is_empty() || !service.has_delegations() {
+        if self.states.lock().opens.is_empty() {
             return Ok(());
         }
         for (file, owner) in service.lock_owners(self.id.in_table()).await?.into_iter().filter(|(_, owner)| is_stand_in(*owner)) {

@@ -135,7 +135,7 @@ pub(crate) async fn run(
 impl Compound {
     async fn run_all(&mut self, head: &Head, from: &mut Reader, length: usize) -> Status {
         let count_at = self.out.u32(0).bytes(&head.tag).count(0).len() - 4;
-        let is_spoken = head.minor_version == 1 || head.minor_version == 2 && !self.life.service.lacks_nfs_4_2();
+        let is_spoken = matches!(head.minor_version, 1 | 2);
         let mut status = if is_spoken { Status::OK } else { Status::MINOR_VERS_MISMATCH };
         if head.minor_version == 0 {
             self.life.warn_of_nfs_4_0(self.peer.client.ip());
@@ -332,7 +332,7 @@ impl Compound {
 
     fn key_of(&self, op: Op, request: Option<NfsRequest>) -> Option<RequestKey> {
         let (_, sent_as) = self.session.as_ref()?;
-        if self.life.service.has_request_keys() { repeats::key_of(op, request?, *sent_as) } else { None }
+        repeats::key_of(op, request?, *sent_as)
     }
 
     /// The name under which the table is to remember an operation. Notes whether another node has begun or made its change.
@@ -340,7 +340,7 @@ impl Compound {
         self.change = Change::default();
         let handles = self.current.as_ref().map(|current| (self.saved.as_ref().map(|saved| saved.handle), current.handle));
         let request = handles.and_then(|handles| repeats::request_of(client.id, &self.credential, operation, handles));
-        let Some(request) = request.filter(|_| self.life.service.has_delegations()) else { return Ok(None) };
+        let Some(request) = request else { return Ok(None) };
         if client.repeats.lock().may_be_repeated(request, &client.machine)? {
             self.change.repeated = self.life.service.change_for(request).await?.map(|_| request);
         }

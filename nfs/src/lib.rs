@@ -48,16 +48,12 @@ mod v3;
 mod xdr;
 
 pub use demo::DemoClient;
-#[doc(hidden)]
 pub use gss::fuzz::fuzz_gss;
-#[doc(hidden)]
 pub use open_files::ListedOpen;
-#[doc(hidden)]
 pub use server::NodeSettings;
 pub use server::{Clients, Config, NfsServer};
 
 /// The fuzz target: decodes a record as the server does. Returns the number of valid operations.
-#[doc(hidden)]
 pub fn fuzz(record: &[u8]) -> usize {
     let mut reader = xdr::Reader::new(bytes::Bytes::copy_from_slice(record));
     let Some(Ok(call)) = onc::Call::decode(&mut reader) else { return 0 };

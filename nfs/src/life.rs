@@ -113,7 +113,7 @@ impl Life {
 
     /// The domain whose tickets the server accepts now.
     pub(crate) fn kerberos_domain(&self) -> Option<Domain> {
-        self.config.users.domain().or_else(|| self.of_node.domain.clone()).filter(|_| self.service.has_nfs_kerberos())
+        self.config.users.domain().or_else(|| self.of_node.domain.clone())
     }
 
     pub(crate) fn all_clients(&self) -> Vec<Arc<Client>> {

@@ -14,7 +14,6 @@ use crate::state::Part;
 
 /// One open or delegation.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct ListedOpen {
     /// The open as administrators see it.
     pub entry: pb::OpenFileEntry,

@@ -50,7 +50,6 @@ pub struct Config {
 }
 
 /// The further settings that only a node has.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default)]
 pub struct NodeSettings {
     /// The domain in the node's file. The catalog's domain goes first.
@@ -161,7 +160,6 @@ impl NfsServer {
     }
 
     /// Like [`NfsServer::start`], with further settings. Call it within the runtime.
-    #[doc(hidden)]
     pub fn start_on_node(
         of_node: NodeSettings,
         config: Config,
@@ -175,7 +173,6 @@ impl NfsServer {
     }
 
     /// Starts a server that listens from the first export of a share on.
-    #[doc(hidden)]
     pub fn start_on_demand(
         of_node: NodeSettings,
         config: Config,
@@ -288,7 +285,6 @@ impl Clients {
     }
 
     /// The recent traffic of the same clients.
-    #[doc(hidden)]
     pub fn traffic(&self) -> Vec<pb::SessionTraffic> {
         let Some(life) = self.life() else { return Vec::new() };
         let of_nfs4 = life.all_clients().into_iter().filter_map(|client| Some(client.traffic.report(client.session()?)));
@@ -297,7 +293,6 @@ impl Clients {
     }
 
     /// The opens and delegations with an id above `after`, in any order.
-    #[doc(hidden)]
     pub fn open_files(&self, after: u64) -> Vec<crate::ListedOpen> {
         self.life().map(|life| life.open_files(after)).unwrap_or_default()
     }

@@ -199,11 +199,6 @@ impl Coordinator {
         async move { self.operator().enter(Command::Evict { client }).await }.boxed()
     }
 
-    /// Raises the rule level now if this node leads and every member supports a higher one. The leader also tries that every few seconds.
-    pub fn raise_rules(&self) -> BoxFuture<'_, ()> {
-        async move { self.inner.rules.raise(&self.operator()).await }.boxed()
-    }
-
     /// Moves an address of the pool for an operator ([`Command::MoveAddress`]). The caller has seen a server offer it, so all nodes know the command.
     ///
     /// # Errors

@@ -4,9 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::Command;
+use lease::{Command, SERVING_SINCE};
 use tokio::sync::{Mutex, MutexGuard, watch};
-use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use crate::error::MembershipError;
@@ -21,6 +20,8 @@ use crate::types::{Member, NodeId};
 
 /// How often the leader asks the others while the rules could be newer.
 const ASK_EVERY: Duration = Duration::from_secs(5);
+/// How often it asks while no client is served until the level rises.
+const ASK_EVERY_WHILE_CLIENTS_WAIT: Duration = Duration::from_millis(250);
 /// How long one of them may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// The same for one that is to be added.
@@ -47,12 +48,16 @@ pub(crate) struct Rules {
 impl Rules {
     /// Raises the rules whenever this node leads and everybody takes part in newer ones.
     pub(crate) async fn keep(self, proposer: Proposer, timeout: Duration, stop: CancellationToken) {
-        let mut ask = tokio::time::interval(ASK_EVERY);
-        ask.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut leadership = self.leadership.clone();
         let raising = async {
             loop {
-                ask.tick().await;
+                leadership.mark_unchanged();
                 self.raise(&Operator { proposer: &proposer, leadership: &self.leadership, timeout }).await;
+                let clients_wait = self.progress.borrow().rule_level < SERVING_SINCE;
+                let pause = if clients_wait { ASK_EVERY_WHILE_CLIENTS_WAIT } else { ASK_EVERY };
+                if let Ok(Err(_stopped)) = tokio::time::timeout(pause, leadership.changed()).await {
+                    return;
+                }
             }
         };
         tokio::select! {
@@ -62,7 +67,7 @@ impl Rules {
     }
 
     /// Raises the rules if this node leads and every member takes part in newer ones.
-    pub(crate) async fn raise(&self, operator: &Operator<'_>) {
+    async fn raise(&self, operator: &Operator<'_>) {
         let followed = self.progress.borrow().rule_level;
         let Some(term) = self.leadership.borrow().mine.filter(|_| followed < self.level) else { return };
         let mut offered = self.offered.lock().await;

@@ -12,7 +12,7 @@ mod common;
 use anyhow::Context as _;
 use common::{open, options, state};
 use lease::{ClientGuid, ConnectionId, LeaseKey};
-use rpc::client::{Notice, Server};
+use tenure_sdk::{Notice, Server};
 
 #[tokio::main]
 #[expect(clippy::print_stdout, reason = "it is an example")]

@@ -17,7 +17,7 @@ use lease::{
     Break, ByteRange, Caching, ClientGuid, ConnectionId, CreateGuid, DurableRequest, LeaseKey, Open, OpenId, Operation, Reconnect,
     Rejection, SessionId,
 };
-use rpc::client::{CallError, Notice, Notices, Opened, Server};
+use tenure_sdk::{CallError, Notice, Notices, Opened, Server};
 
 /// What the server calls its user: the same on every server.
 const USER: &str = "S-1-5-21-1-2-3-1001";
@@ -82,6 +82,7 @@ async fn write(server: &Server, session: SessionId, open: OpenId, range: ByteRan
 }
 
 /// Does what the cluster says unasked, until the life is over.
+#[expect(clippy::wildcard_enum_match_arm, reason = "later releases add notices")]
 async fn heed(server: Server, mut notices: Notices) {
     while let Some(notice) = notices.recv().await {
         match notice {
@@ -90,14 +91,8 @@ async fn heed(server: Server, mut notices: Notices) {
             Notice::Delete { deletion, .. } => println!("{} is deleted, and then report_deleted says so", deletion.name),
             Notice::Evicted { evicted, .. } => println!("{} is dropped, and then disconnect says so", evicted.connection),
             Notice::Fenced => break,
-            // No client of SMB is told of these, and nothing was asked by `Server::ask`.
-            Notice::Revoked { .. }
-            | Notice::Answer(_)
-            | Notice::OplockRevoked { .. }
-            | Notice::Recall { .. }
-            | Notice::DelegationRevoked { .. }
-            | Notice::Attached(_)
-            | Notice::Detached { .. } => {}
+            // No SMB client is told of the other notices.
+            _ => {}
         }
     }
     println!("the life is over: every client's connection is dropped, and a new life begins with Server::start");

@@ -1,10 +1,8 @@
-//! The gRPC API of Tenure: the services of a node and the transport between nodes. What SMB servers and operators use of it is the crate `tenure-sdk`, which
-//! is [`client`] here too.
+//! The gRPC API of Tenure: the services of a node and the transport between nodes.
 //!
-//! A node calls [`serve`] with its coordinator, and gives the coordinator a [`PeerTransport`]. An SMB server links in
-//! [`client::Server`], an operator's tool [`client::Admin`]. Everyone else generates from the protocol files in `proto/`.
+//! A node calls [`serve`] with its coordinator, and gives the coordinator a [`PeerTransport`]. SMB
+//! servers and operators' tools link the crate `tenure-sdk`, or generate code from `proto/`.
 
-pub mod client;
 mod contention;
 mod events;
 mod identity;

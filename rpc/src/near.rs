@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::future::BoxFuture;
-use lease::{FileKey, Incarnation, Loan, SEED_SINCE, ServerId};
+use lease::{FileKey, Incarnation, Loan, SERVING_SINCE, ServerId};
 use raft::Coordinator;
 use raft::coordinator::Consistency;
 use raft::types::NodeId;
@@ -20,12 +20,6 @@ use tokio_util::sync::CancellationToken;
 use crate::proto::v1 as pb;
 use crate::server::ServeOptions;
 use crate::service::Leases;
-
-/// How long the first SMB servers of a cluster wait for a higher rule level. A leader without an SMB server tries to raise it every 5 s,
-/// and a busy member can miss a try.
-const FIRST_RAISE_WITHIN: Duration = Duration::from_secs(16);
-/// How often they look meanwhile.
-const FIRST_RAISE_EVERY: Duration = Duration::from_millis(20);
 
 /// Has an SMB server of this process talk to its node, which others reach at `address`, without a connection. It reaches other nodes by `others`, or over
 /// plain TCP. The node lets go of it at `shutdown`.
@@ -61,34 +55,24 @@ pub trait NearShares: Debug + Send + Sync {
     /// The figures of custody in the present life of the SMB server. All are zero without early answers.
     fn custody(&self) -> lease::CustodyCounts;
 
-    /// Carries out `FindFile`. By default the server looks in no share.
-    fn find(&self, _request: pb::FindFileRequest) -> BoxFuture<'_, pb::FindFileResponse> {
-        Box::pin(std::future::ready(pb::FindFileResponse::default()))
-    }
+    /// Carries out `FindFile`.
+    fn find(&self, request: pb::FindFileRequest) -> BoxFuture<'_, pb::FindFileResponse>;
 
-    /// Carries out `AwaitChanges`. By default the server writes to no journal.
+    /// Carries out `AwaitChanges`.
     #[doc(hidden)]
-    fn await_changes(&self, request: pb::AwaitChangesRequest) -> BoxFuture<'_, pb::AwaitChangesResponse> {
-        no_changes(request)
-    }
+    fn await_changes(&self, request: pb::AwaitChangesRequest) -> BoxFuture<'_, pb::AwaitChangesResponse>;
 
     /// Carries out `ProbeShare`. The error is a sentence for operators.
     fn probe(&self, request: pb::ProbeShareRequest) -> BoxFuture<'_, Result<pb::ProbeShareResponse, String>>;
 
-    /// Carries out `TakeProbeTurn`. By default the server takes no turn.
-    fn take_probe_turn(&self, _request: pb::TakeProbeTurnRequest) -> BoxFuture<'_, Result<pb::TakeProbeTurnResponse, String>> {
-        Box::pin(std::future::ready(Ok(pb::TakeProbeTurnResponse::default())))
-    }
+    /// Carries out `TakeProbeTurn`.
+    fn take_probe_turn(&self, request: pb::TakeProbeTurnRequest) -> BoxFuture<'_, Result<pb::TakeProbeTurnResponse, String>>;
 
-    /// Carries out `DescribeShares`. By default the server describes nothing.
-    fn describe(&self) -> BoxFuture<'_, pb::DescribeSharesResponse> {
-        Box::pin(std::future::ready(pb::DescribeSharesResponse::default()))
-    }
+    /// Carries out `DescribeShares`.
+    fn describe(&self) -> BoxFuture<'_, pb::DescribeSharesResponse>;
 
-    /// Carries out `CompareUsers`. By default the server reports no difference.
-    fn compare_users(&self, _request: pb::CompareUsersRequest) -> BoxFuture<'_, Result<pb::CompareUsersResponse, String>> {
-        Box::pin(std::future::ready(Ok(pb::CompareUsersResponse::default())))
-    }
+    /// Carries out `CompareUsers`.
+    fn compare_users(&self, request: pb::CompareUsersRequest) -> BoxFuture<'_, Result<pb::CompareUsersResponse, String>>;
 }
 
 /// The answer to `AwaitChanges` of a node that has no journals.
@@ -127,39 +111,11 @@ impl NearTable {
         NearTable(coordinator)
     }
 
-    /// The level of the rules that the table follows.
-    pub fn rule_level(&self) -> u32 {
-        self.0.progress().borrow().rule_level
-    }
-
-    /// The newest level of the rules that this node takes part in.
-    pub fn rule_level_max(&self) -> u32 {
-        self.0.config().rule_level.min(lease::RULE_LEVEL)
-    }
-
-    /// Waits until a new cluster has left rule level 1, so that the table gets a [seed](lease::State::seed) when its first server starts.
-    ///
-    /// Gives up after some seconds with a leader, because a member may hold the level back. The cluster then works without a seed.
-    pub async fn await_first_raise(&self) {
-        if self.rule_level_max() < SEED_SINCE {
-            return;
-        }
-        let mut waited = Duration::ZERO;
-        let is_new = |state: &lease::State| state.rule_level() == 1 && !state.has_known_a_server();
-        while waited < FIRST_RAISE_WITHIN {
-            let (begun, is_led) = (tokio::time::Instant::now(), self.0.leader().borrow().is_some());
-            let still_new = self.ask(async move |node| {
-                node.read(Consistency::Stale, is_new).await.ok().filter(|new| *new)?;
-                node.raise_rules().await;
-                node.read(Consistency::Stale, is_new).await.ok()
-            });
-            if still_new.await != Some(true) {
-                return;
-            }
-            tokio::time::sleep(FIRST_RAISE_EVERY).await;
-            if is_led {
-                waited += begun.elapsed();
-            }
+    /// Waits until the table has reached the [rule level](SERVING_SINCE) at which a node serves
+    /// clients. It never returns if the node stops first.
+    pub async fn await_serving_level(&self) {
+        if self.0.progress().wait_for(|progress| progress.rule_level >= SERVING_SINCE).await.is_err() {
+            std::future::pending::<()>().await;
         }
     }
 
@@ -233,10 +189,10 @@ impl NearTable {
         Some((index, self.0.read(Consistency::Stale, read).await.ok()?))
     }
 
-    /// See [`Coordinator::intent_counts`]. None once the node stops.
+    /// See [`Coordinator::intent_counts`].
     #[doc(hidden)]
-    pub async fn intent_counts(&self) -> Option<tokio::sync::watch::Receiver<lease::IntentCounts>> {
-        self.ask(async |node| node.intent_counts().await.ok()).await
+    pub async fn intent_counts(&self) -> Result<tokio::sync::watch::Receiver<lease::IntentCounts>, raft::Unavailable> {
+        self.ask(async |node| node.intent_counts().await.ok()).await.ok_or(raft::Unavailable::Stopping)
     }
 
     /// Reads the table with every change that any node has answered. None without a quorum.

@@ -1,12 +1,17 @@
-//! Whether a node can serve: it knows a leader, has caught up with it, and no operator has drained it.
+//! Whether a node can serve: it has caught up with a leader, the rule level is high enough, and no
+//! operator has drained it.
 
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft::{Consistency, Coordinator, NodeId};
+use lease::SERVING_SINCE;
+use raft::{Consistency, Coordinator, NodeId, Unavailable};
 use tokio::sync::watch;
 use tokio::time::Instant;
+use tonic::Status;
+
+use crate::status;
 
 /// How often a node that serves proves anew that it can, and how long the proof may take.
 const PROOF: Duration = Duration::from_secs(1);
@@ -30,6 +35,8 @@ pub enum Ready {
     Starting,
     /// It knows no leader, or has not caught up with it.
     Behind,
+    /// The cluster has not reached the [rule level](SERVING_SINCE) at which this version serves.
+    AwaitsRuleLevel,
     /// An operator has drained it.
     Drained,
     /// It is stopping.
@@ -42,6 +49,7 @@ impl fmt::Display for Ready {
             Ready::Yes => "ready",
             Ready::Starting => "belongs to no cluster yet",
             Ready::Behind => "knows no leader, or has not caught up with it",
+            Ready::AwaitsRuleLevel => "waits for the rule level",
             Ready::Drained => "drained by an operator",
             Ready::Stopping => "stopping",
         })
@@ -80,6 +88,7 @@ impl Readiness {
     /// quorum. To know a leader is not enough: a node that is cut off goes on knowing the last one.
     pub(crate) async fn prove(&self, coordinator: &Coordinator) {
         let (mut leader, mut drained) = (coordinator.leader(), self.drained());
+        let mut progress = coordinator.progress();
         let mut reserve = Reserve::default();
         loop {
             let known = leader.borrow_and_update().is_some();
@@ -91,17 +100,40 @@ impl Readiness {
                 Ready::Drained
             } else {
                 reserve = Reserve::default();
-                if caught_up { Ready::Yes } else { Ready::Behind }
+                if !caught_up {
+                    Ready::Behind
+                } else if progress.borrow().rule_level < SERVING_SINCE {
+                    Ready::AwaitsRuleLevel
+                } else {
+                    Ready::Yes
+                }
             };
             self.ready.send_if_modified(|before| std::mem::replace(before, ready) != ready);
             let pause = tokio::time::sleep(if caught_up { PROOF } else { RETRY });
             tokio::select! {
                 () = pause => {}
                 _ = drained.changed() => {}
+                Ok(_) = progress.wait_for(|progress| progress.rule_level >= SERVING_SINCE), if ready == Ready::AwaitsRuleLevel => {}
                 changed = leader.changed() => if changed.is_err() { return },
             }
         }
     }
+}
+
+/// Refuses the request of an SMB server while the cluster is below the rule level at which a node
+/// serves.
+pub(crate) fn require_serving_level(coordinator: &Coordinator) -> Result<(), Status> {
+    let level = coordinator.progress().borrow().rule_level;
+    if level >= SERVING_SINCE {
+        return Ok(());
+    }
+    if coordinator.leader().borrow().is_none() {
+        // The node may not have applied its log yet, so the level says nothing.
+        return Err(status::unavailable(&Unavailable::NoLeader));
+    }
+    Err(Status::unavailable(format!(
+        "the node waits for rule level {SERVING_SINCE}, and the cluster follows level {level}: tenure status says why"
+    )))
 }
 
 /// A drained node leads nobody, unless nobody else does.

@@ -113,7 +113,6 @@ impl Client {
     }
 
     /// Logs on and connects to the share, over a connection that the caller has made.
-    #[doc(hidden)]
     pub async fn over(stream: TcpStream, guid: ClientGuid, share: &str, previous: Option<u64>) -> Result<Client, ClientError> {
         let address = stream.peer_addr()?;
         let mut client = Client::negotiate(stream, guid).await?;
@@ -148,7 +147,6 @@ impl Client {
     }
 
     /// Opens a file with these access rights and create options.
-    #[doc(hidden)]
     pub async fn open_as(
         &mut self,
         name: &str,
@@ -211,7 +209,6 @@ impl Client {
     }
 
     /// Asks to hear of new and deleted names in a folder. [`next_news`](Client::next_news) has the answer.
-    #[doc(hidden)]
     pub async fn watch(&mut self, file_id: FileId) -> Result<(), ClientError> {
         let filter = CompletionFilter::FILE_NAME | CompletionFilter::DIR_NAME;
         let request = ChangeNotifyRequest { flags: ChangeNotifyFlags::empty(), output_length: 4096, file_id, filter };
@@ -219,7 +216,6 @@ impl Client {
     }
 
     /// Takes up one message that the client has not waited for. Returns its lease break, and whether a watch has been answered.
-    #[doc(hidden)]
     pub async fn next_news(&mut self) -> Result<(Option<LeaseBreak>, bool), ClientError> {
         if self.breaks.is_empty() && !self.has_heard {
             let message = self.receive().await?;

@@ -36,7 +36,6 @@ impl Clients {
     }
 
     /// The recent traffic of the same sessions.
-    #[doc(hidden)]
     pub fn traffic(&self, after: u64, most: usize) -> Vec<pb::SessionTraffic> {
         self.after(after).iter().take(most).map(|session| session.usage.traffic.report(session.id)).collect()
     }
@@ -71,7 +70,6 @@ impl Clients {
 
     /// The opens with an id above `after`, by id. Opens for attributes only are left out, because
     /// they are in nobody's way and their ids are this node's alone.
-    #[doc(hidden)]
     pub fn open_files(&self, after: u64) -> impl Iterator<Item = pb::OpenFileEntry> + use<> {
         let mut opens = Vec::new();
         for session in self.all() {
@@ -90,7 +88,6 @@ impl Clients {
     }
 
     /// One page of the [open files](Clients::open_files).
-    #[doc(hidden)]
     pub fn opens(&self, wanted: &pb::ListOwnOpensRequest) -> Vec<pb::OpenFile> {
         let files = self.open_files(wanted.after);
         let files = files.map(|pb::OpenFileEntry { id, user, path, access, .. }| pb::OpenFile { id, user, path, access });
@@ -98,7 +95,6 @@ impl Clients {
     }
 
     /// Ends sessions, and closes their files.
-    #[doc(hidden)]
     pub async fn end(&self, sessions: &[u64]) {
         if let Some(life) = self.life() {
             life.end_for_administrator(sessions.iter().copied().map(SessionId::new)).await;

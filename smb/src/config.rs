@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use files::ShareConfig;
 use identity::auth::{ServerNames, Users};
 use identity::domain::Domain;
-use rpc::NearTable;
 
 use crate::limits::Limits;
 
@@ -15,7 +14,7 @@ use crate::limits::Limits;
 pub struct Config {
     /// Where clients connect.
     pub listen: SocketAddr,
-    /// ServerGuid of NEGOTIATE (MS-SMB2 3.3.1.5). If it is left at its default and `near` is set, the server sends its cluster's own GUID.
+    /// ServerGuid of NEGOTIATE (MS-SMB2 3.3.1.5). If it is left at its default, the server sends its cluster's own GUID.
     pub guid: [u8; 16],
     /// The names that NTLM challenges give: the same on every node, so that a client takes them for one server.
     pub names: ServerNames,
@@ -37,8 +36,6 @@ pub struct Config {
     pub test_controls: bool,
     /// The socket of who runs those tests and can stop and start nodes, if they may have that done. Nothing without `test_controls`.
     pub test_runner: Option<PathBuf>,
-    /// What the node knows of the lease table that runs in the same process, if one does: then it need not be asked about every look at attributes.
-    pub near: Option<NearTable>,
 }
 
 impl Config {
@@ -66,7 +63,6 @@ impl Config {
             limits: Limits::default(),
             test_controls: false,
             test_runner: None,
-            near: None,
         }
     }
 }

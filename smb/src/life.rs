@@ -123,7 +123,7 @@ impl Life {
         let (homes, lost) = self.sessions().lose_connection(id);
         // A break would close the open of an overwrite, and its replay could then find another
         // file. So the node strands the opens.
-        let awaits_replay = self.service.has_request_keys() && lost.iter().any(|session| session.may_replay_overwrite());
+        let awaits_replay = lost.iter().any(|session| session.may_replay_overwrite());
         let is_handed_over = awaits_replay || connection.as_ref().is_some_and(|connection| connection.is_handed_over());
         let handovers: Vec<_> = lost.iter().map(|session| (session.id, session.home)).collect();
         if is_handed_over {

@@ -223,11 +223,6 @@ impl Context {
         has_returned && self.tree.as_ref().is_some_and(|tree| tree.repeats.contains(self.begun))
     }
 
-    /// Like [`may_be_repeat`](Context::may_be_repeat), while the cluster has no keys for requests.
-    pub(crate) fn may_be_repeat_without_key(&self) -> bool {
-        self.may_be_repeat() && !self.has_request_keys()
-    }
-
     /// Lets the related requests succeed without an open, because an earlier try has done their
     /// work.
     pub(crate) fn relate_as_done(&mut self) {

@@ -54,7 +54,7 @@ pub enum StartError {
         /// The share.
         name: String,
         /// Why not.
-        error: crate::files::Error,
+        error: storage::Error,
     },
 }
 
@@ -81,26 +81,24 @@ pub struct Figures {
 }
 
 impl SmbServer {
-    /// Listens, and begins lives of this server until it is stopped. Clients are taken only while there is one: nothing is granted on a guess.
-    #[expect(clippy::unused_async, reason = "programs await it, and it needs the runtime")]
-    pub async fn start(config: Config, options: ServerOptions) -> Result<SmbServer, StartError> {
+    /// Starts a front end that asks no other node about its shares, for tests. It needs a runtime.
+    pub fn start_alone(config: Config, options: ServerOptions, near: NearTable) -> Result<SmbServer, StartError> {
         let shares = Shares::new(&config.shares);
         shares.serve_alone().map_err(|(name, error)| StartError::Share { name, error })?;
         let pool = Pool::new(Vec::new(), options.server, watch::channel(Ready::Yes).1);
-        SmbServer::listen(config, options, (Arc::new(shares), Arc::new(pool)))
+        SmbServer::listen(config, options, (Arc::new(shares), Arc::new(pool)), near)
     }
 
     /// Starts the front end of a node. It serves each of the shares only while the other nodes, which it asks through `others`, have the same folder.
     /// The first endpoint in `options` has to be that of the node itself.
-    #[expect(clippy::unused_async, reason = "programs await it, and it needs the runtime")]
-    pub async fn start_on_node(
+    pub fn start_on_node(
         config: Config,
         options: ServerOptions,
         served: Served,
         (near, others): (NearTable, Admin),
     ) -> Result<SmbServer, StartError> {
         served.1.remove_leftovers();
-        let started = SmbServer::listen(Config { near: Some(near.clone()), ..config }, options, served.clone())?;
+        let started = SmbServer::listen(config, options, served.clone(), near.clone())?;
         started.start_witness(served.clone(), near.clone())?;
         started.supervise(served, near, others);
         Ok(started)
@@ -146,14 +144,14 @@ impl SmbServer {
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(pool.run(near, others, listeners)));
     }
 
-    fn listen(config: Config, options: ServerOptions, served: Served) -> Result<SmbServer, StartError> {
+    fn listen(config: Config, options: ServerOptions, served: Served, near: NearTable) -> Result<SmbServer, StartError> {
         let address = config.listen;
         let listen = |error| StartError::Listen { address, error };
         let listener = pool::listen(address).map_err(listen)?;
         let address = listener.local_addr().map_err(listen)?;
         tracing::info!(%address, "serving SMB");
         // From here on, `served` has the only list of shares.
-        Ok(SmbServer::serve((listener, address), Arc::new(Config { shares: Vec::new(), ..config }), served, options))
+        Ok(SmbServer::serve((listener, address), Arc::new(Config { shares: Vec::new(), ..config }), served, options, near))
     }
 
     /// Starts the tasks.
@@ -162,14 +160,14 @@ impl SmbServer {
         config: Arc<Config>,
         (shares, pool): Served,
         options: ServerOptions,
+        near: NearTable,
     ) -> SmbServer {
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         let ((alive, life), (registered, service)) = (watch::channel(None), watch::channel(None));
         let (counts, refusals, closing, connections) = Default::default();
         let served = (Arc::clone(&config), (shares, Arc::clone(&pool)), Arc::clone(&refusals));
-        let own = options.endpoints.first().filter(|_| config.near.is_some());
-        let own = own.map(|endpoint| OwnNode { endpoint: endpoint.clone(), ready: pool.ready.clone() });
-        tasks.spawn(live(served, (options, own), (alive, registered), stop.clone(), tasks.clone()));
+        let own = options.endpoints.first().map(|endpoint| OwnNode { endpoint: endpoint.clone(), ready: pool.ready.clone() });
+        tasks.spawn(live(served, (options, own), near, (alive, registered), stop.clone(), tasks.clone()));
         tasks.spawn(changes::follow(config.users.clone(), life.clone(), stop.clone()));
         let acceptor = Acceptor { address, config, counts, refusals, pool, life, closing, connections };
         tasks.spawn(acceptor.closing.clone().run_until_cancelled_owned(acceptor.clone().run(listener)));
@@ -181,8 +179,7 @@ impl SmbServer {
         self.acceptor.address
     }
 
-    /// The present incarnation of the file service, for the node's NFS server. This is no stable API.
-    #[doc(hidden)]
+    /// The present incarnation of the file service, for the node's NFS server.
     pub fn service(&self) -> watch::Receiver<Option<Arc<Service>>> {
         self.service.clone()
     }
@@ -223,13 +220,13 @@ type Present<T> = watch::Sender<Option<Arc<T>>>;
 /// Registers an incarnation of a node that has caught up with the catalog.
 async fn register(
     shares: &Arc<Shares>,
-    config: &Config,
+    near: &NearTable,
     options: &ServerOptions,
     pause: Duration,
 ) -> Result<(Arc<Service>, files::Notices), tenure_sdk::ClientError> {
     let catch_up = || futures::future::OptionFuture::from(shares.source().map(ShareSource::catch_up));
     catch_up().await;
-    let begun = Service::start(Arc::clone(shares), config.near.clone(), options.clone(), pause).await?;
+    let begun = Service::start(Arc::clone(shares), near.clone(), options.clone(), pause).await?;
     // A change waits only for the nodes that are registered, so one may have come in between.
     catch_up().await;
     Ok(begun)
@@ -239,19 +236,18 @@ async fn register(
 async fn live(
     (config, (shares, pool), refusals): (Arc<Config>, Served, Arc<Refusals>),
     (options, mut own): (ServerOptions, Option<OwnNode>),
+    near: NearTable,
     (alive, registered): (Present<Life>, Present<Service>),
     stop: CancellationToken,
     tasks: TaskTracker,
 ) {
-    if let Some(near) = &config.near {
-        stop.run_until_cancelled(near.await_first_raise()).await;
-    }
+    stop.run_until_cancelled(near.await_serving_level()).await;
     // Under Samba's tests the server never pauses, so that folders keep moving between the nodes.
     let pause = if config.test_runner.is_some() { Duration::ZERO } else { CONTENDED_PAUSE };
     let mut trying_since = Instant::now();
     while !stop.is_cancelled() {
         let begun = tokio::select! {
-            begun = register(&shares, &config, &options, pause) => begun,
+            begun = register(&shares, &near, &options, pause) => begun,
             () = stop.cancelled() => break,
         };
         let (service, notices) = match begun {

@@ -16,7 +16,7 @@ mod reading;
 mod stage;
 
 use fuzz_input::{Shown, corpus, panics, random, watch_for_panics};
-use smb::wire;
+use smb_wire::wire;
 use stage::Stage;
 
 /// How many random inputs are tried.

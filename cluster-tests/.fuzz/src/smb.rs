@@ -9,7 +9,7 @@ mod reading;
 #[path = "../../../smb/tests/hostile/stage.rs"]
 mod stage;
 
-use ::smb::wire;
+use ::smb_wire::wire;
 use tokio::sync::Mutex;
 
 use super::runtime::runtime;

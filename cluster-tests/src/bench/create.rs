@@ -9,7 +9,7 @@ use hdrhistogram::Histogram;
 use lease::{Caching, ClientGuid, LeaseKey};
 use smb::client::{Client, Handle};
 use tempfile::TempDir;
-use tenure::local;
+use tenure_lab::local;
 use tokio::time::timeout;
 
 use super::figures::Plan;

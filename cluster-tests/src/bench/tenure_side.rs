@@ -6,9 +6,9 @@ use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
 use lease::{Caching, LeaseKey, ServerId, SessionId};
-use rpc::client::{Server, ServerOptions};
 use rpc::proto::v1;
 use rpc::proto::v1::admin_service_client::AdminServiceClient;
+use tenure_sdk::{Server, ServerOptions};
 
 use super::load::{self, Shape, Throughput, Watch, median};
 use crate::cluster::Cluster;

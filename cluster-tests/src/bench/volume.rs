@@ -8,9 +8,9 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context as _, Result, ensure};
 use lease::{Caching, LeaseKey, ServerId, SessionId};
-use rpc::client::{Server, ServerOptions};
 use rpc::proto::v1;
 use rpc::proto::v1::admin_service_client::AdminServiceClient;
+use tenure_sdk::{Server, ServerOptions};
 use tokio::time::{sleep, timeout};
 use tonic::transport::Endpoint;
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use tempfile::TempDir;
-use tenure::local::free_addresses;
+use tenure_lab::local::free_addresses;
 use tokio::time::sleep;
 
 use super::client::Client;

@@ -10,7 +10,7 @@ use lease::{
 };
 use parking_lot::Mutex;
 use rpc::NearTable;
-use rpc::client::{CallError, Server};
+use tenure_sdk::{CallError, Server};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 

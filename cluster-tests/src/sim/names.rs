@@ -10,7 +10,7 @@ use lease::{
 };
 use parking_lot::Mutex;
 use raft::NodeId;
-use rpc::client::{Server, ServerOptions};
+use tenure_sdk::{Server, ServerOptions};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 

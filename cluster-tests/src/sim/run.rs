@@ -155,7 +155,7 @@ async fn form(world: &Arc<World>) -> Result<BTreeMap<NodeId, Node>, Violation> {
 /// Waits until the table knows lasting opens, intents, and promises beside custody. A cluster raises its rule level only while all nodes answer, so the faults must not
 /// have begun.
 async fn raise(world: &Arc<World>) {
-    while world.tell(|judge| judge.witness.state().rule_level()) < lease::PROMISES_BESIDE_CUSTODY_SINCE {
+    while world.tell(|judge| judge.witness.state().rule_level()) < lease::SERVING_SINCE {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

@@ -179,7 +179,7 @@ impl Server {
     }
 
     /// Begins a new life, unless the SDK has. Some of what the last one had asked and got no answer to is still under way.
-    fn begin(self: &Arc<Server>, sdk: Option<&rpc::client::Server>, dice: &mut Dice) {
+    fn begin(self: &Arc<Server>, sdk: Option<&tenure_sdk::Server>, dice: &mut Dice) {
         let mut life = self.life.lock();
         let next = Life::after(&life, sdk);
         let before = std::mem::replace(&mut *life, next);

@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use cluster_tests::cluster::tenure;
 use cluster_tests::netns::Network;
 use serde_json::Value;
-use tenure::local::Launcher;
+use tenure_lab::local::Launcher;
 use tokio::time::sleep;
 
 /// Five, so that a bridge has two on either side.

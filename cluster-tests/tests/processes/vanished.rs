@@ -11,8 +11,8 @@ use cluster_tests::cluster::tenure;
 use cluster_tests::netns::Network;
 use lease::ClientGuid;
 use smb::client::{Client, Handle};
-use smb::wire::FileId;
-use tenure::local::{Launcher, quoted};
+use smb_wire::wire::FileId;
+use tenure_lab::local::{Launcher, quoted};
 use tokio::runtime::Builder;
 use tokio::time::sleep;
 

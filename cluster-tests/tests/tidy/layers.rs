@@ -28,8 +28,8 @@ const SMB: [&str; 20] = [
 
 /// In a folder, only these files may name a text, for a reason.
 const CONFINED: [(&str, &str, &[&str], &str); 9] = [
-    ("smb/src/", "storage::", &["lib.rs"], "a handler reaches files through the file service"),
-    ("smb/src/", "client::Server;", &[], "only the file service asks the lease table"),
+    ("smb/src/", "storage::", &["server.rs"], "a handler reaches files through the file service"),
+    ("smb/src/", "tenure_sdk::Server;", &[], "only the file service asks the lease table"),
     ("smb/src/", "CallError", &[], "only the file service asks the lease table"),
     ("files/src/", "NtStatus", &[], "the file service has its own errors"),
     ("files/src/", "spawn_blocking", &["shares/describe.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),

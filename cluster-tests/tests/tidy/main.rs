@@ -5,7 +5,6 @@ mod conformance;
 mod edges;
 mod layers;
 mod lint;
-mod log_targets;
 mod programs;
 mod same;
 mod smbtorture;

@@ -17,7 +17,6 @@ use syn::{
 /// method `open`, backtraces show three functions: `open` awaits `open_boxed`, which boxes the
 /// future of `open_body`. The crate that uses the attribute must depend on `futures`.
 // Only our own crates use the attribute, so it stays out of the check of compatibility.
-#[doc(hidden)]
 #[proc_macro_attribute]
 pub fn boxed(_arguments: TokenStream, method: TokenStream) -> TokenStream {
     let ImplItemFn { attrs, vis, sig, block, .. } = parse_macro_input!(method);

@@ -24,17 +24,14 @@ mod users;
 use std::fmt;
 
 pub use acceptor::{Acceptor, TOKEN_BYTES_MAX};
-#[doc(hidden)]
 pub use administrator::{Administrator, LogonRefusal, PageRole};
 pub use kerberos::check_keytab;
-#[doc(hidden)]
 pub use kerberos::gss::{GssKey, GssLogon, TicketRefused, user_digest};
 pub use names::ServerNames;
 pub(crate) use ntlm::upper;
 pub use ntlm::{NTLM_MESSAGE_BYTES_MAX, nt_hash};
 pub use protection::Protection;
 pub use spnego::{initial_token, initial_token_in};
-#[doc(hidden)]
 pub use users::NOT_IN_NAMES;
 pub use users::{
     Account, Changed, Directory, DirectoryUser, USER_NAME_CHARS_MAX, USERS_FILE_BYTES_MAX, Users, UsersError, check_user_name,

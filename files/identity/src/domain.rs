@@ -2,21 +2,17 @@
 
 mod account;
 mod check;
-#[doc(hidden)]
 pub mod controller;
 mod files;
 mod forest;
 mod groups;
-#[doc(hidden)]
 pub mod idmap;
 mod keytab;
 mod membership;
 mod names;
-#[doc(hidden)]
 pub mod program;
 mod trusts;
 mod unix_realm;
-#[doc(hidden)]
 pub mod winbind;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,24 +24,17 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-#[doc(hidden)]
 pub use self::account::{Account, NewPassword, Secret};
 pub use self::check::Finding;
 use self::controller::Controller;
 use self::files::Files;
-#[doc(hidden)]
 pub use self::files::{SidPair, sid_pairs};
-#[doc(hidden)]
 pub use self::keytab::Keytab;
-#[doc(hidden)]
 pub use self::membership::{Membership, Node, SidMap};
 pub use self::names::{Named, Query, SidType, account_domain, look_up};
-#[doc(hidden)]
 pub use self::trusts::TRANSLATED_MAX;
-#[doc(hidden)]
 pub use self::unix_realm::NameServiceError;
 use crate::Sid;
-#[doc(hidden)]
 pub use crate::auth::kerberos::verdict_in;
 use crate::auth::kerberos::{self, Accepted, KerberosError, Replays};
 
@@ -166,7 +155,6 @@ impl Domain {
         self.0.config.ntlm
     }
 
-    #[doc(hidden)]
     pub fn keytab(&self) -> Arc<Keytab> {
         self.membership().keytab.clone().unwrap_or_else(|| Arc::clone(&self.files().keytab))
     }

@@ -1,10 +1,11 @@
 //! Who a client is: logons with NTLM and Kerberos, the file of users, the domain, and SIDs.
 //!
-//! Programs use this crate through `smb::auth` and `smb::domain`, whose paths are stable.
+//! Programs use this crate through `identity::auth` and `identity::domain`, whose paths are stable.
+
+#![expect(missing_docs, reason = "only Tenure uses this crate, so a name that says it all needs no comment")]
 
 pub mod auth;
 pub mod domain;
-#[doc(hidden)]
 pub mod fuzz;
 pub mod ndr;
 pub mod sid;

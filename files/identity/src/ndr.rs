@@ -153,7 +153,6 @@ impl Writer {
     }
 
     /// A conformant and varying string, without a pointer before it.
-    #[doc(hidden)]
     pub fn text(self, value: &str) -> Writer {
         let bytes = text::encode(value);
         self.count(bytes.len() / 2).u32(0).count(bytes.len() / 2).bytes(&bytes)

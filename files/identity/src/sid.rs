@@ -21,12 +21,10 @@ pub const CREATOR_GROUP: [u8; 12] = known(3, 1);
 /// In a list: the owner, who then has no rights but those of the list.
 pub const OWNER_RIGHTS: [u8; 12] = known(3, 4);
 /// Whoever comes over a network.
-#[doc(hidden)]
 pub const NETWORK: [u8; 12] = known(NT_AUTHORITY, 2);
 /// Who has not said who he is.
 pub const ANONYMOUS: [u8; 12] = known(NT_AUTHORITY, 7);
 /// Who has.
-#[doc(hidden)]
 pub const AUTHENTICATED_USERS: [u8; 12] = known(NT_AUTHORITY, 11);
 /// BUILTIN\Administrators.
 pub const ADMINISTRATORS: [u8; 16] = builtin(544);
@@ -92,7 +90,6 @@ impl Sid {
     }
 
     /// True for the SID of a domain, and for those of its accounts.
-    #[doc(hidden)]
     pub fn is_of_domain(&self) -> bool {
         self.0.get(2..12) == Some(&[0, 0, 0, 0, 0, NT_AUTHORITY, 21, 0, 0, 0])
     }

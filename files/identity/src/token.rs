@@ -64,33 +64,28 @@ impl Token {
     }
 
     /// The token of an account to which a share squashes a user. The share's lists bind both.
-    #[doc(hidden)]
     #[must_use]
     pub fn standing_in_for(self, user: Token) -> Token {
         Token { logon: Some(Box::new(user)), ..self }
     }
 
     /// This token, and that of the squashed user for whom it stands, if there is one.
-    #[doc(hidden)]
     pub fn with_logon(&self) -> impl Iterator<Item = &Token> {
         std::iter::once(self).chain(self.logon.as_deref())
     }
 
     /// The token of a user whose machine may change nothing.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_reading(self) -> Token {
         Token { only_reads: true, ..self }
     }
 
     /// True for a token from [`for_reading`](Token::for_reading).
-    #[doc(hidden)]
     pub fn only_reads(&self) -> bool {
         self.only_reads
     }
 
     /// Hashes the SIDs and the ids, by which permissions judge the user.
-    #[doc(hidden)]
     pub fn hash_identity(&self, hasher: &mut impl Hasher) {
         (self.user.as_bytes(), &self.groups, self.uid, &self.gids).hash(hasher);
     }
@@ -104,19 +99,16 @@ impl Token {
     }
 
     /// The groups that a controller of Active Directory has named at the logon, the primary one first. Empty for any other user.
-    #[doc(hidden)]
     pub fn domain_groups(&self) -> &[Sid] {
         self.member().map_or(&[], |(member, _)| &member.groups)
     }
 
     /// True for a user of a Unix realm who has got no ids, as happens while sssd is stopped.
-    #[doc(hidden)]
     pub fn has_unknown_ids(&self) -> bool {
         self.member().is_some_and(|(member, _)| member.is_unknown_to_host)
     }
 
     /// True for a user of a Unix realm whom the host has given ids.
-    #[doc(hidden)]
     pub fn has_ids_of_host(&self) -> bool {
         self.member().is_some_and(|(member, _)| !member.host_ids.is_empty())
     }

@@ -2,7 +2,6 @@
 
 use std::ffi::CString;
 
-#[doc(hidden)]
 pub use nix::Error as HostError;
 use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
 
@@ -28,13 +27,11 @@ impl UnixId {
         Some(if kind == 1 { UnixId::User(id) } else { UnixId::Group(id) })
     }
 
-    #[doc(hidden)]
     pub fn number(self) -> u32 {
         let (UnixId::User(number) | UnixId::Group(number)) = self;
         number
     }
 
-    #[doc(hidden)]
     pub fn is_user(self) -> bool {
         matches!(self, UnixId::User(_))
     }
@@ -51,7 +48,6 @@ impl UnixId {
 
 /// Reads an answer of the name service. ENOENT means "not found" too (getpwnam(3)). A host says so
 /// while `nsswitch.conf` still names a winbind or sssd that was stopped.
-#[doc(hidden)]
 pub fn found<T>(answer: nix::Result<Option<T>>) -> nix::Result<Option<T>> {
     if matches!(answer, Err(HostError::ENOENT)) { Ok(None) } else { answer }
 }
@@ -74,19 +70,16 @@ pub fn gid_on_host(name: &str) -> nix::Result<Option<u32>> {
 }
 
 /// The name that the host's name service gives a uid. It blocks.
-#[doc(hidden)]
 pub fn name_on_host(uid: u32) -> nix::Result<Option<String>> {
     Ok(found(User::from_uid(Uid::from_raw(uid)))?.map(|user| user.name))
 }
 
 /// The name that the host's name service gives a gid. It blocks.
-#[doc(hidden)]
 pub fn group_name_on_host(gid: u32) -> nix::Result<Option<String>> {
     Ok(found(Group::from_gid(Gid::from_raw(gid)))?.map(|group| group.name))
 }
 
 /// The uid and the primary gid that the host's name service gives a user. It blocks.
-#[doc(hidden)]
 pub fn user_on_host(name: &str) -> nix::Result<Option<(u32, u32)>> {
     Ok(found(User::from_name(name))?.map(|user| (user.uid.as_raw(), user.gid.as_raw())))
 }

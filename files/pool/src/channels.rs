@@ -72,20 +72,17 @@ struct Machine {
 
 impl Pool {
     /// Names the node's address in the cluster, and narrows the offers to those that a selector matches. The first call counts.
-    #[doc(hidden)]
     pub fn set_channels(&self, cluster: IpAddr, only: Option<Vec<Selector>>) {
         self.channels.settings.get_or_init(|| Settings { cluster: Some(cluster), only });
     }
 
     /// False if the operator has switched multichannel off on this node.
-    #[doc(hidden)]
     pub fn may_offer_channels(&self) -> bool {
         self.channels.settings.get().and_then(|settings| settings.only.as_ref()).is_none_or(|only| !only.is_empty())
     }
 
     /// The offers for a client that has come to `local`, through a listener on `listen`. The fastest is first.
-    #[doc(hidden)]
-    pub async fn offers(&self, (listen, local): (IpAddr, IpAddr), near: Option<&NearTable>) -> Vec<Offer> {
+    pub async fn offers(&self, (listen, local): (IpAddr, IpAddr), near: &NearTable) -> Vec<Offer> {
         let mut known = self.channels.known.lock().await;
         let machine = match known.as_ref().filter(|(at, _)| at.elapsed() < KEPT_FOR) {
             Some((_, machine)) => Arc::clone(machine),
@@ -98,11 +95,8 @@ impl Pool {
 }
 
 impl Machine {
-    async fn read(near: Option<&NearTable>) -> Machine {
-        let members = match near {
-            Some(near) => near.other_members().await.unwrap_or_default(),
-            None => Vec::new(),
-        };
+    async fn read(near: &NearTable) -> Machine {
+        let members = near.other_members().await.unwrap_or_default();
         let sources = join_all(members.iter().map(|(_, address)| timeout(RESOLVES_WITHIN, source_toward(address)))).await;
         let toward_members = sources.into_iter().flatten().flatten().collect();
         match (netlink::list(), links::running().await) {

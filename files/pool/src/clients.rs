@@ -43,7 +43,6 @@ pub fn reset(socket: impl AsFd) {
 impl Pool {
     /// Lets a new connection be closed even after its address has left the machine. Returns the
     /// descriptors that the connection takes: the pool keeps a second one for its addresses.
-    #[doc(hidden)]
     pub fn note_accepted(&self, stream: &TcpStream) -> u64 {
         if stream.local_addr().is_ok_and(|local| !self.has_address(local.ip().to_canonical())) {
             return 1;

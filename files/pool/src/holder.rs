@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use files::Service;
-use lease::{AddressOffer, FAILOVER_SINCE, Loan};
+use lease::{AddressOffer, Loan};
 use rpc::{NearTable, Ready};
 use tenure_sdk::Fence;
 use tokio::task::{JoinHandle, block_in_place};
@@ -160,7 +160,6 @@ impl Holder<'_> {
             self.lacking = (lacking, Instant::now());
         }
         let of_node = [
-            (self.near.rule_level() < FAILOVER_SINCE, "the cluster does not follow rule level 5 yet"),
             (drained, "the node is drained"),
             (self.ready.elapsed() > BEHIND_MAX, "the node does not follow the log"),
             (self.service.shares.iter().all(|slot| slot.served_now().is_none()), "the node serves no share"),

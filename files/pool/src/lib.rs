@@ -9,7 +9,6 @@ mod address;
 mod announce;
 mod channels;
 mod clients;
-#[doc(hidden)]
 pub mod datagrams;
 mod holder;
 mod netlink;
@@ -34,7 +33,6 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 
 pub use self::address::PoolAddress;
-#[doc(hidden)]
 pub use self::channels::{Link, Offer, Selector};
 use self::clients::Handover;
 pub use self::clients::{Client, reset};
@@ -63,7 +61,6 @@ struct Report {
 }
 
 /// A listener for clients, with a long queue.
-#[doc(hidden)]
 pub fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_reuseaddr(true)?;
@@ -73,7 +70,6 @@ pub fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
 
 /// A listener on an address of the pool, with the port of the listener at `own`. None if that one
 /// already takes the address's connections.
-#[doc(hidden)]
 pub fn listen_at_pool_address(ip: IpAddr, own: SocketAddr) -> std::io::Result<Option<TcpListener>> {
     if own.ip().is_unspecified() && (own.is_ipv6() || ip.is_ipv4()) {
         return Ok(None);
@@ -105,10 +101,6 @@ pub struct Pool {
     reported: Mutex<Reported>,
     channels: channels::Channels,
 }
-
-// Programs may rely on this. The list of reported connections is only a hint.
-impl std::panic::UnwindSafe for Pool {}
-impl std::panic::RefUnwindSafe for Pool {}
 
 /// How a front end takes the connections to an address.
 #[derive(Clone)]

@@ -43,13 +43,11 @@ pub(super) enum Verdict {
 
 impl Pool {
     /// Names the addresses that the node takes without a probe.
-    #[doc(hidden)]
     pub fn set_unprobed(&self, addresses: BTreeSet<IpAddr>) {
         *self.unprobed.lock() = addresses;
     }
 
     /// Waits until the first probe of each address has ended.
-    #[doc(hidden)]
     pub async fn probed(&self) {
         let listed = self.addresses();
         let mut verdicts = self.verdicts.subscribe();
@@ -58,7 +56,6 @@ impl Pool {
     }
 
     /// Says why this machine or its network keeps the node from taking an address. It blocks.
-    #[doc(hidden)]
     pub fn obstacle_to(&self, address: &PoolAddress) -> Option<String> {
         let is_taken = self.objection_to(address.ip) == Some(TAKEN);
         super::check(address).err().or_else(|| is_taken.then(|| TAKEN.to_owned()))

@@ -28,10 +28,6 @@ static REFUSALS: AtomicU64 = AtomicU64::new(0);
 #[derive(Debug)]
 pub struct Descriptors(Charge);
 
-// Programs may rely on this. It changes only atomic counters.
-impl std::panic::UnwindSafe for Descriptors {}
-impl std::panic::RefUnwindSafe for Descriptors {}
-
 impl Descriptors {
     /// Counts descriptors that a client is about to use, in the node's budget only. None if they would reach into the reserve.
     pub fn take(count: u64, client: &dyn std::fmt::Display) -> Option<Descriptors> {
@@ -39,7 +35,6 @@ impl Descriptors {
     }
 
     /// Counts the descriptors of a new connection. None if its client may have no more.
-    #[doc(hidden)]
     pub fn for_connection(count: u64, peer: &SocketAddr) -> Option<Descriptors> {
         Descriptors::take_or_refuse(count, Some(&Client::at(peer.ip())), peer)
     }
@@ -80,7 +75,7 @@ pub(super) fn limit() -> u64 {
 pub(crate) fn note_refusal(client: &dyn std::fmt::Display) {
     let (count, limit) = (REFUSALS.fetch_add(1, Ordering::Relaxed) + 1, limit());
     if count.is_power_of_two() {
-        tracing::warn!(target: "smb_service::budget", %client, limit, count, "a client was refused at the limit of open files; raise LimitNOFILE or ulimit -Hn");
+        tracing::warn!(%client, limit, count, "a client was refused at the limit of open files; raise LimitNOFILE or ulimit -Hn");
     }
 }
 

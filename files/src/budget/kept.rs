@@ -130,13 +130,11 @@ impl Charged {
 
 impl Client {
     /// Charges this client. The node logs a refusal, so the caller only has to refuse the request.
-    #[doc(hidden)]
     pub fn charge(self: &Arc<Self>, kept: Kept) -> Result<Charged, OverBudget> {
         self.charge_if_room(kept).ok_or_else(|| note_refusal(&self.host, &format_args!("{kept:?}")))
     }
 
     /// Charges this client for an SMB session or an NFS client id.
-    #[doc(hidden)]
     pub fn charge_session(self: &Arc<Self>, is_guest: bool) -> Result<Vec<Charged>, OverBudget> {
         // A client counts as logged on if it has more sessions than guest sessions. So the guest
         // session is charged first, and the memory last.
@@ -145,7 +143,6 @@ impl Client {
     }
 
     /// Charges this client for optional state. A refusal is not logged.
-    #[doc(hidden)]
     pub fn charge_if_room(self: &Arc<Self>, kept: Kept) -> Option<Charged> {
         let (budget, amount) = kept.price();
         budget.try_take(amount as u64, Some(self)).map(|charge| Charged(Some(charge)))
@@ -164,7 +161,7 @@ impl Client {
 pub(super) fn note_refusal(client: &dyn std::fmt::Display, wanted: &dyn std::fmt::Display) -> OverBudget {
     let count = REFUSALS.fetch_add(1, Ordering::Relaxed) + 1;
     if count <= 16 || count.is_power_of_two() {
-        tracing::warn!(target: "smb_service::budget", %client, %wanted, count, "a client was refused, because it has its part of a budget; see docs/limits.md");
+        tracing::warn!(%client, %wanted, count, "a client was refused, because it has its part of a budget; see docs/limits.md");
     }
     OverBudget
 }

@@ -114,7 +114,6 @@ impl Memory {
     }
 
     /// The bytes that are counted.
-    #[doc(hidden)]
     pub fn bytes(&self) -> usize {
         self.of_budget.as_ref().map_or(0, |charge| usize::try_from(charge.amount).unwrap_or(usize::MAX))
     }

@@ -182,9 +182,7 @@ impl TableBudget {
             let (members, is_large) = (shares.members().unwrap_or_default(), self.ledger.lock().is_large(table_room()));
             let is_member = |name: &str| members.iter().any(|member| member.name == name);
             asked.retain(|name, at| !is_large && at.elapsed() < ASK_EVERY && is_member(name));
-            // An older node would refuse and log each `ReportTableUse` call.
-            let all_answer = near.rule_level() >= lease::TABLE_BUDGET_SINCE;
-            let due: Vec<_> = members.iter().filter(|member| all_answer && !asked.contains_key(&member.name)).collect();
+            let due: Vec<_> = members.iter().filter(|member| !asked.contains_key(&member.name)).collect();
             let answers = join_all(due.iter().map(|member| others.report_table_use(&member.address, pb::ReportTableUseRequest {})));
             for (member, answer) in due.iter().zip(answers.await) {
                 asked.extend(answer.is_ok().then(|| (member.name.clone(), Instant::now())));
@@ -198,13 +196,11 @@ impl TableBudget {
 
 impl Shares {
     /// The answer to another node's `ReportTableUse`.
-    #[doc(hidden)]
     pub fn table_use(&self) -> pb::ReportTableUseResponse {
         self.table_budget.ledger.lock().report(table_room())
     }
 
     /// The bytes of the lease table at the last count, and the table's budget.
-    #[doc(hidden)]
     pub fn table_in_use(&self) -> (u64, u64) {
         self.table_budget.ledger.lock().in_use(table_room())
     }

@@ -89,7 +89,7 @@ pub(super) fn of_new(share: &Share, token: &Token, wanted: &Wanted, handle: &Han
         granted |= share.config().allows(token);
     }
     // An open can be early and durable only if its client would get these rights a second time.
-    let is_needed = wanted.tells_maximal || wanted.durable.is_some() && share.config().allows_early_answers();
+    let is_needed = wanted.tells_maximal || wanted.durable.is_some() && share.config().answers_early();
     let maximal = if is_needed { maximal(share, token, handle, handle.above())? } else { granted };
     Ok(Rights { granted, maximal })
 }

@@ -87,9 +87,10 @@ pub(super) async fn finish(
 /// Closes an open that its client will not get. That must not delete the file, which may have
 /// another name by now.
 pub(super) async fn withdraw(caller: &mut Caller<'_>, mut open: Open) -> Result<()> {
-    if open.options.contains(CreateOptions::DELETE_ON_CLOSE)
-        && (open.linked || caller.service.keep_at_close(caller.session, open.id).await?)
-    {
+    if open.options.contains(CreateOptions::DELETE_ON_CLOSE) {
+        if !open.linked {
+            caller.service.keep_at_close(caller.session, open.id).await?;
+        }
         open.options.remove(CreateOptions::DELETE_ON_CLOSE);
     }
     Arc::new(open).release(caller).await

@@ -10,7 +10,6 @@ use super::Wanted;
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::open::Open;
-use crate::service::Service;
 use crate::share::{Cost, Share};
 use crate::special::{LastName, LinkFollower};
 use crate::terms::{CreateDisposition, CreateOptions, FileError};
@@ -21,17 +20,8 @@ const NAMED_BY_LINK: CreateOptions = CreateOptions::from_bits_retain(lease::OPTI
 /// An open has one of these options if its client knows it by a path with a link.
 pub(super) const THROUGH_LINK: CreateOptions = BEHIND_LINK.union(NAMED_BY_LINK);
 
-impl Service {
-    /// True once nodes may follow links for clients. An older node could not reconnect such an open.
-    #[doc(hidden)]
-    pub fn follows_links(&self) -> bool {
-        self.near.as_ref().is_some_and(|near| near.rule_level() >= lease::FOLLOWED_LINKS_SINCE)
-    }
-}
-
 impl Wanted {
     /// True if [`Share::follow_links`] has replaced a link on the path.
-    #[doc(hidden)]
     pub fn is_through_link(&self) -> bool {
         self.options.intersects(THROUGH_LINK)
     }
@@ -40,7 +30,6 @@ impl Wanted {
 impl Share {
     /// The same request with the links on its path resolved. None if the client has to follow a link
     /// itself. `version` is the time of a snapshot, in seconds since 1970.
-    #[doc(hidden)]
     #[boxed]
     pub async fn follow_links(
         self: &Arc<Self>,
@@ -103,7 +92,6 @@ fn forbids_deletion(caller: &Caller<'_>, options: CreateOptions, path: &SmbPath)
 
 impl Open {
     /// True if the node has followed a link on the client's path.
-    #[doc(hidden)]
     pub fn is_through_link(&self) -> bool {
         self.options.intersects(THROUGH_LINK)
     }

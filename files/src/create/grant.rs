@@ -57,7 +57,6 @@ pub(super) async fn grant(
     let path = target.handle.path();
     let asked_at = Instant::now();
     let parent = target.handle.parent();
-    let has_expiring_custody = caller.service.has_expiring_custody(&share.config());
     let deletes = wanted.options.contains(CreateOptions::DELETE_ON_CLOSE);
     let folder = Folder::beside(&target.handle.key(), parent).key();
     if target.made && target.handle.stream_name().is_none() && caller.service.deletes(&folder).await == Some(true) {
@@ -74,7 +73,7 @@ pub(super) async fn grant(
         }
         caller.service.tell_looks_at(&target.handle.key()).await;
     }
-    if target.may_be_new && !has_expiring_custody {
+    if target.may_be_new {
         caller.service.await_maker(&target.handle.key(), target.handle.parent()).await;
     }
     let mut granted = if let Some(early) = early::open(caller, share, wanted, target).await {
@@ -96,7 +95,6 @@ pub(super) async fn grant(
     // the present number of links before it empties the file.
     let needs_check =
         if target.made { caller.service.may_have_changed_names(mark) } else { granted.is_early && wanted.overwrites() };
-    let needs_check = has_expiring_custody || needs_check && caller.service.may_have_lent_folders(&share.config());
     let early_id = granted.is_early.then_some(granted.opened.open);
     let has_moved = needs_check && Box::pin(early::check_folder(caller, share, target, parent, early_id)).await?;
     // The table holds an open back while a name of its file changes, and then grants it for the

@@ -56,7 +56,6 @@ impl Wanted {
 impl Share {
     /// Answers an open that has failed, if a special file on its path is the reason. A previous
     /// `version` is named by its second since 1970.
-    #[doc(hidden)]
     #[boxed]
     pub async fn open_special(
         self: &Arc<Self>,
@@ -100,7 +99,6 @@ impl Share {
 
     /// Makes a special file in one step, for a client that has sent its reparse data together with
     /// the CREATE.
-    #[doc(hidden)]
     #[boxed]
     pub async fn make_special(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted, file: SpecialFile) -> Result<Created> {
         caller.enter(self)?;

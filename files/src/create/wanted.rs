@@ -96,7 +96,6 @@ impl Wanted {
     }
 
     /// The open of an SMB client with the POSIX extensions. A new file gets the `mode`.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_posix_extensions(self, mode: Option<u32>) -> Wanted {
         // Linux asks for READONLY beside a mode without w, and no chmod would clear it again.
@@ -110,14 +109,12 @@ impl Wanted {
     }
 
     /// The open of Linux' SMB client, which drops handles without closing them.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_linux(self) -> Wanted {
         Wanted { options: self.options | OF_LINUX, ..self }
     }
 
     /// An open that its client sends again after a failover, and that has no CreateGuid.
-    #[doc(hidden)]
     #[must_use]
     pub fn repeated_by_path(self) -> Wanted {
         Wanted { options: self.options | MAY_BE_REPEATED, ..self }

@@ -8,12 +8,11 @@ use lease::{Intent, NameChange, OpenId, Rejection, Settlement};
 use storage::{ChangedFolders, Permit};
 use tenure_sdk::StandingIntent;
 
+use super::By;
 use super::rival_deletion::RenamedFile;
-use super::{By, unheld};
 use crate::budget::ParkingBackoff;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
-use crate::repeats::NameEvent;
 use crate::service::Service;
 use crate::share::{Cost, Share};
 
@@ -21,18 +20,15 @@ use crate::share::{Cost, Share};
 pub(super) type Change = Box<dyn FnOnce(&Share, Permit<'_>) -> storage::Result<ChangedFolders> + Send>;
 
 /// The reason for which no other client gets at the files of a change.
-pub(super) enum Hold {
+enum Hold {
     Intent(StandingIntent),
     Early(EarlyChange),
-    /// Below rule level 12 the table holds nothing.
-    None,
 }
 
 /// A change that the server has answered itself, in folders of which it has custody. It is not done unless the server says so.
-pub(super) struct EarlyChange {
+struct EarlyChange {
     service: Arc<Service>,
     open: OpenId,
-    until: Option<Instant>,
     /// The change with its request's key, if that has one.
     intent: Option<Box<Intent>>,
     done: bool,
@@ -53,10 +49,6 @@ impl Drop for EarlyChange {
 }
 
 impl Hold {
-    fn holds(&self) -> bool {
-        !matches!(self, Hold::Early(early) if early.until.is_some_and(|until| until <= Instant::now()))
-    }
-
     fn end(self, changed: &storage::Result<ChangedFolders>) {
         let settlement = match changed {
             Ok(_) => Settlement::Done,
@@ -69,7 +61,6 @@ impl Hold {
         match self {
             Hold::Intent(intent) => intent.settle(settlement),
             Hold::Early(mut early) => early.done = settlement == Settlement::Done,
-            Hold::None => {}
         }
     }
 }
@@ -88,25 +79,23 @@ impl Share {
         // The table reports a request's newest intent, so a late one would hide the repeat's result.
         caller.check_client_stays()?;
         let path = Arc::clone(&intent.path);
-        let taken = (!matches!(intent.change, NameChange::Link(_))).then(|| (NameEvent::Removed, Arc::clone(&path)));
-        let given = intent.new_name().map(|name| (NameEvent::Given, Arc::clone(&name.path)));
+        let removes_path = !matches!(intent.change, NameChange::Link(_));
         let syncs = matches!(by, By::Nfs) || self.config().continuously_available;
         // A replaced file loses its blocks in the rename, since nobody has it open.
         let is_short =
             intent.new_name().map_or_else(|| !caller.service.shares.recycles(self.volume.id()), |name| name.replaces.is_none());
         let cost = Cost::short_if(!syncs && !intent.is_folder && is_short);
         let service = Arc::clone(&caller.service);
-        if let Some((_, new_path)) = &given {
-            service.record_changes_at(new_path).await;
+        if let Some(name) = intent.new_name() {
+            service.record_changes_at(&name.path).await;
         }
         let hold = if let By::Open(open) = by
-            && let until = service.early_answer_limit(open)
             && service.table.with_custodian(|custodian, now| custodian.begin_change(&intent, now)) == Some(true)
         {
             let intent = caller.waiter.request_key().map(|key| Box::new(intent.with_key(Some(key))));
             caller.waiter.note_key_sent();
-            Hold::Early(EarlyChange { service, open, until, intent, done: false })
-        } else if service.has_intents() {
+            Hold::Early(EarlyChange { service, open, intent, done: false })
+        } else {
             let file = intent.file.clone();
             let renamed = Box::pin(RenamedFile::after_rivals(caller, by, &intent)).await;
             let intent = Arc::new(intent.with_key(caller.waiter.request_key()));
@@ -139,26 +128,28 @@ impl Share {
                 return Err(Error::Rejected(Rejection::SharingViolation));
             }
             Hold::Intent(intent)
-        } else {
-            return Box::pin(unheld::change_names(caller, self, &intent, (change, syncs))).await;
         };
-        self.change_under(caller, (hold, path), (change, syncs), cost).await?;
-        taken.into_iter().chain(given).for_each(|(event, path)| caller.note_name(self, event, &path));
+        self.change_under(caller, hold, Arc::clone(&path), (change, syncs), cost).await?;
+        if removes_path {
+            caller.note_removal(self, &path);
+        }
         Ok(())
     }
 
     /// The thread owns the hold and ends it, so the change is settled even if its client has gone.
-    pub(super) async fn change_under(
+    async fn change_under(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
-        (hold, path): (Hold, Arc<str>),
+        hold: Hold,
+        path: Arc<str>,
         (change, syncs): (Change, bool),
         cost: Cost,
     ) -> Result<()> {
         let (service, share, underway) = (Arc::clone(&caller.service), Arc::clone(self), caller.service.changes.token());
         let work = move || {
             let _call = service.shares.fencing.calls.begin_name_change(&share.volume, || Arc::clone(&path));
-            let (permit, begun) = (|| service.allows() && hold.holds(), Instant::now());
+            let permit = || service.allows();
+            let begun = Instant::now();
             let changed = if permit() { change(&share, &permit) } else { Err(storage::Error::Unavailable) };
             if changed.is_ok() && service.is_lost() && share.volume.mount().is_remote() {
                 service.shares.fencing.calls.report_late(&share.config(), &path, None, begun.elapsed());

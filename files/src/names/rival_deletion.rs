@@ -32,12 +32,11 @@ impl RenamedFile {
         if !acts_on_name || !matches!(intent.change, NameChange::Rename(_)) {
             return None;
         }
-        let near = caller.service.near.as_ref()?;
         let own_open = intent.through.map(|(_, open)| open);
         let begun = Instant::now();
         while begun.elapsed() < CLOSE_AWAITED {
             let file = intent.file.clone();
-            let (_, has_rival) = near.read(move |state| state.is_open_for_deletion(&file, own_open)).await?;
+            let (_, has_rival) = caller.service.near.read(move |state| state.is_open_for_deletion(&file, own_open)).await?;
             if !has_rival {
                 return Some(RenamedFile { file: intent.file.clone(), own_open });
             }
@@ -49,9 +48,8 @@ impl RenamedFile {
     /// Fails if a deletion has begun before the table granted the rename's intent. The rename then
     /// starts again, and the table refuses it once the file is marked.
     pub(super) async fn check_is_not_deleted(self, service: &Service) -> Result<()> {
-        let near = service.near.as_ref().ok_or(Error::Unavailable)?;
         let read = move |state: &State| state.deletes(&self.file) || state.is_open_for_deletion(&self.file, self.own_open);
-        let (_, will_be_deleted) = near.read(read).await.ok_or(Error::Unavailable)?;
+        let (_, will_be_deleted) = service.near.read(read).await.ok_or(Error::Unavailable)?;
         if will_be_deleted { Err(Error::Rejected(Rejection::BeingDeleted)) } else { Ok(()) }
     }
 }

@@ -8,7 +8,7 @@ use storage::{Case, Link, NewSpecial, Object, Permit, SmbPath, Special, SpecialK
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::hold::Change;
-use super::{By, CONTENDED_FOR, unheld};
+use super::{By, CONTENDED_FOR};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::notify::Event;
@@ -30,7 +30,7 @@ fn fingerprint(kind: SpecialKind, target: &[u8]) -> u64 {
 }
 
 /// The change that makes a special file, and the file once that change has succeeded.
-pub(super) fn creation(link: Link, new: NewSpecial, case: Case) -> (Change, impl Future<Output = Result<Special>>) {
+fn creation(link: Link, new: NewSpecial, case: Case) -> (Change, impl Future<Output = Result<Special>>) {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let change = move |share: &Share, permit: Permit<'_>| {
         let (object, changed) = share.volume.create_special_exactly(&link, &new, case, permit)?;
@@ -59,9 +59,6 @@ impl Share {
         new: NewSpecial,
         case: Case,
     ) -> Result<Special> {
-        if !caller.service.has_request_keys() {
-            return Box::pin(unheld::add_special(caller, self, by, link, new, case)).await;
-        }
         let begun = Instant::now();
         loop {
             match self.try_to_add_special(caller, by, link.clone(), new.clone(), case).await {

@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::join_all;
-use lease::{SIGNALS_SINCE, VolumeId};
+use lease::VolumeId;
 use parking_lot::Mutex;
 use rpc::NearTable;
 use rpc::proto::v1 as pb;
@@ -22,8 +22,6 @@ const SILENT_FOR: Duration = Duration::from_secs(2);
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// How often a node looks for new members.
 const MEMBERS_EVERY: Duration = Duration::from_secs(1);
-/// How often a node reads the journals while a member may have a version that does not signal.
-const POLL_OLDER: Duration = Duration::from_millis(50);
 /// How often a node reads the journals while it cannot reach a member.
 const POLL_UNREACHABLE: Duration = Duration::from_millis(500);
 
@@ -108,10 +106,6 @@ impl Signals {
 
     /// Rings the bells for the signals of all other members. It runs until it is dropped.
     pub(crate) async fn follow(&self, near: &NearTable, others: &Admin) {
-        while near.rule_level() < SIGNALS_SINCE {
-            self.ring_all();
-            sleep(POLL_OLDER).await;
-        }
         loop {
             let members = near.other_members().await.unwrap_or_default();
             let changed = async {

@@ -28,7 +28,6 @@ enum Found {
 impl Share {
     /// Like [`was_done_before`](Share::was_done_before), for a request of an SMB client. It is
     /// also true if the table cannot know the outcome, and the change could destroy a newer file.
-    #[doc(hidden)]
     #[boxed]
     pub async fn counts_as_done(self: &Arc<Self>, caller: &mut Caller<'_>, change: &RepeatedChange) -> Result<bool> {
         let Some(key) = caller.waiter.request_key() else { return Ok(false) };

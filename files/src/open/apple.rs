@@ -32,8 +32,7 @@ impl AppleStream {
     pub(crate) fn of(share: &Share, is_mac: bool, name: &Name) -> Option<AppleStream> {
         let named =
             [(INFO_STREAM, AppleStream::Info), (FORK_STREAM, AppleStream::Fork)].into_iter().find(|(own, _)| name.same(own));
-        let applies = || share.config().mac_streams && (is_mac || share.live().volume.all_nodes_serve_macs());
-        named.map(|(_, kind)| kind).or(is_mac.then_some(AppleStream::Other)).filter(|_| applies())
+        named.map(|(_, kind)| kind).or(is_mac.then_some(AppleStream::Other)).filter(|_| share.config().mac_streams)
     }
 
     /// True if a stream with this size on the disk does not exist for the client. Only Macs cannot read Finder info of a wrong length.

@@ -15,13 +15,11 @@ use crate::terms::{AccessMask, CompletionFilter, FullEa};
 
 impl Open {
     /// File or folder. For a named stream, the kind of the file that has it.
-    #[doc(hidden)]
     pub fn file_kind(&self) -> Kind {
         self.handle.file_kind()
     }
 
     /// Says whether requests through this open leave the access time and the change time alone. None changes nothing.
-    #[doc(hidden)]
     #[boxed]
     pub async fn keep_times(&self, caller: &mut Caller<'_>, accessed: Option<bool>, changed: Option<bool>) -> Result<()> {
         self.require(AccessMask::WRITE_ATTRIBUTES)?;

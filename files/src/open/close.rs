@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
 
 use lease::{FileKey, Intent, OpenId, Operation};
 use storage::{ChangedFolders, Handle};
@@ -154,7 +153,7 @@ impl Open {
         let removal = self.unrecorded_removal(caller);
         let closed = caller.service.close(caller.session, id, removal).await.map_err(Error::from);
         *may_stay = closed == Err(Error::Unavailable) && self.is_kept();
-        let (delete, early_until) = closed?;
+        let delete = closed?;
         if self.is_stream() && !delete {
             caller.service.await_deletion(&FileKey { stream: None, ..self.key.clone() }).await;
         }
@@ -171,7 +170,7 @@ impl Open {
             caller.service.table.report_deleted(self.key.clone()).await?;
             return if self.deletes() { Err(storage::Error::AccessDenied.into()) } else { Ok(()) };
         }
-        self.delete_file(caller, early_until).await
+        self.delete_file(caller).await
     }
 
     /// The keyed removal that this close makes, if the open was early and so has sent no key.
@@ -182,8 +181,8 @@ impl Open {
         caller.keyed_removal(&self.share, &self.handle).inspect(|_| caller.waiter.note_key_sent())
     }
 
-    /// Deletes the file whose last open is closed. An early answer allows that only until a time: a node that was paused may have lost the folder.
-    async fn delete_file(&self, caller: &mut Caller<'_>, early_until: Option<Instant>) -> Result<()> {
+    /// Deletes the file whose last open is closed.
+    async fn delete_file(&self, caller: &mut Caller<'_>) -> Result<()> {
         let (service, meant, syncs) = (Arc::clone(&caller.service), self.deletes(), self.share.config().continuously_available);
         Box::pin(caller.wait_for_storage(service.await_brick_locks(&self.key))).await;
         // The file is open here, so the host does not free its blocks yet.
@@ -191,7 +190,7 @@ impl Open {
         let recycles = service.shares.recycles(self.key.volume);
         let unlink = move |handle: &Handle| {
             let _call = fence.shares.fencing.calls.begin_name_change(handle.volume(), || handle.table_path());
-            let permit = || fence.allows() && early_until.is_none_or(|until| Instant::now() < until);
+            let permit = || fence.allows();
             let unlink = || unlink_last(handle, meant, || recycle::delete(&share.changes, handle, recycles, &permit));
             let folders = match unlink() {
                 Err(storage::Error::NotEmpty) if meant && super::hidden::clear_vetoed(&share, &token, handle, true)? => unlink(),
@@ -202,12 +201,6 @@ impl Open {
         match self.run(caller, Cost::short_if(!syncs && !recycles), unlink).await {
             // An incarnation that has ended owes nothing any more. The table tells another node to delete the file.
             Err(storage::Error::Unavailable) if !service.allows() => return Err(Error::Unavailable),
-            Ok(None) | Err(storage::Error::Unavailable) if early_until.is_some() => {
-                // The table orders the deletion only if it has recorded the close. The service does not know that, so the close fails.
-                service.confirm(caller.session, self.id).await.ok();
-                service.table.fetch_owed();
-                return Err(Error::Unavailable);
-            }
             Ok(None) | Err(storage::Error::Unavailable) => {
                 // Another machine has renamed the file, and the table knows its path. Or another
                 // node keeps the folder's lock during an outage of the storage.

@@ -10,7 +10,6 @@ use tenure_boxed::boxed;
 use super::Open;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
-use crate::repeats::NameEvent;
 use crate::share::Cost;
 use crate::terms::{AccessMask, FileError};
 
@@ -46,7 +45,7 @@ impl Open {
         self.ask(caller, &if delete { self.before_deletion() } else { Operation::Dispose { delete } }).await?;
         self.set_deleting(delete);
         if delete {
-            caller.note_name(&self.share, NameEvent::Removed, &self.handle.table_path());
+            caller.note_removal(&self.share, &self.handle.table_path());
             // The table has to know of the deletion, so that another node deletes the file if this
             // one is lost before the close. One of several hard links stays in that case.
             caller.service.record(caller.session, self.id).await.inspect_err(|_| caller.waiter.disconnect())?;

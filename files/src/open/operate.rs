@@ -269,10 +269,7 @@ impl Open {
     /// any other client caches the file. A lease that the table grants after that read sees the change.
     async fn settle_without_session(&self, caller: &Caller<'_>, operation: &Operation) -> Result<()> {
         let (file, open, lease) = (self.key.clone(), self.id, self.lease);
-        let is_cached = match &caller.service.near {
-            Some(near) => near.read_newest(move |state| state.is_cached_by_others(&file, open, lease)).await,
-            None => None,
-        };
+        let is_cached = caller.service.near.read_newest(move |state| state.is_cached_by_others(&file, open, lease)).await;
         self.report_foreign(caller, if is_cached == Some(false) { &Operation::SetAttributes } else { operation }).await
     }
 
@@ -282,7 +279,7 @@ impl Open {
     pub(crate) async fn recall_promises(&self, caller: &mut Caller<'_>) -> Result<()> {
         let writes =
             self.access.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA) && self.handle.file_kind() == Kind::File;
-        if writes || !self.share.volume.mount().is_remote_for_any() || !caller.service.has_promises() {
+        if writes || !self.share.volume.mount().is_remote_for_any() {
             return Ok(());
         }
         self.report_foreign(caller, &Operation::SetAttributes).await
@@ -294,7 +291,7 @@ impl Open {
             return answer;
         }
         let parent = self.handle.parent();
-        if caller.service.answers_early(&self.share.config()) && *operation == Operation::SetAttributes {
+        if self.share.config().answers_early() && *operation == Operation::SetAttributes {
             caller.service.prepare_attributes(self).await;
         }
         let access = ForeignAccess { file: self.key.clone(), parent: Some(parent), operation: operation.clone() };

@@ -17,7 +17,6 @@ const REQUEST_BYTES_MAX: u64 = 64 << 20;
 
 impl Open {
     /// The start of the next hole or data from an offset on, and the file's size. None if there is none before the end.
-    #[doc(hidden)]
     #[boxed]
     pub async fn seek(&self, caller: &mut Caller<'_>, offset: u64, for_hole: bool) -> Result<Option<(u64, u64)>> {
         self.ask(caller, &Operation::Read { range: None }).await?;
@@ -25,7 +24,6 @@ impl Open {
     }
 
     /// Reserves the space of a range, and extends the file to its end.
-    #[doc(hidden)]
     #[boxed]
     pub async fn reserve(&self, caller: &mut Caller<'_>, offset: u64, length: u64) -> Result<()> {
         self.require(AccessMask::WRITE_DATA)?;
@@ -36,7 +34,6 @@ impl Open {
     }
 
     /// Copies the start of a range of another open, as far as that file reaches. Returns the number of bytes.
-    #[doc(hidden)]
     #[boxed]
     pub async fn copy_range(&self, caller: &mut Caller<'_>, source: &Open, (from, to): (u64, u64), length: u64) -> Result<u64> {
         // Another client may have cached writes that make the source longer.

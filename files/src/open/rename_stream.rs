@@ -46,7 +46,6 @@ impl Open {
     /// Renames the unnamed stream, which leaves an empty one behind. Without a `name`, makes a named stream the unnamed one.
     ///
     /// The table knows an open by its stream. So the caller has to use the returned open from now on, and release this one.
-    #[doc(hidden)]
     #[boxed]
     pub async fn move_stream(&self, caller: &mut Caller<'_>, name: Option<Name>, replace: bool) -> Result<Arc<Open>> {
         self.check_stream_rename(caller)?;

@@ -48,7 +48,6 @@ impl Open {
     }
 
     /// The special file that is open. None for a file or a folder.
-    #[doc(hidden)]
     pub fn special_file(&self) -> Option<SpecialFile> {
         self.special().as_deref().map(SpecialFile::of)
     }
@@ -56,7 +55,6 @@ impl Open {
     /// Keeps the durable open of the empty entry that this special file has replaced, until this
     /// open ends. Its client can then reconnect the handle. False if that open is not durable, or
     /// if this is no special file.
-    #[doc(hidden)]
     pub fn keep_placeholder(&self, placeholder: &Arc<Open>) -> bool {
         match &self.special {
             Some(seen) if placeholder.is_kept() => {
@@ -79,7 +77,6 @@ impl Open {
     }
 
     /// Takes the open that [`keep_placeholder`](Open::keep_placeholder) has kept.
-    #[doc(hidden)]
     pub fn take_placeholder(&self) -> Option<Arc<Open>> {
         self.special.as_ref()?.lock().placeholder.take()
     }
@@ -154,7 +151,6 @@ impl Open {
     }
 
     /// Fails unless the open may set or delete a reparse point.
-    #[doc(hidden)]
     pub fn check_reparse_change(&self, caller: &Caller<'_>) -> Result<()> {
         self.require_any(AccessMask::WRITE_DATA | AccessMask::WRITE_ATTRIBUTES)?;
         self.require_writable(caller)?;
@@ -167,7 +163,6 @@ impl Open {
 
     /// Replaces the open entry, which has to be empty, by a special file. The front end goes on
     /// with the returned open, and releases this one.
-    #[doc(hidden)]
     #[boxed]
     pub async fn turn_into(&self, caller: &mut Caller<'_>, file: SpecialFile) -> Result<Arc<Open>> {
         caller.audit_open(self, "create", None);
@@ -199,7 +194,6 @@ impl Open {
 
     /// Replaces the open special file by an empty file, or by a folder if clients see it as one.
     /// The front end goes on with the returned open.
-    #[doc(hidden)]
     #[boxed]
     pub async fn turn_into_plain(&self, caller: &mut Caller<'_>) -> Result<Arc<Open>> {
         caller.audit_open(self, "delete", None);

@@ -16,7 +16,6 @@ use crate::special::reparse_tag;
 
 impl Open {
     /// True if an SMB client has opened it with the POSIX extensions.
-    #[doc(hidden)]
     pub fn has_posix_extensions(&self) -> bool {
         self.options.contains(POSIX_EXTENSIONS)
     }
@@ -27,7 +26,6 @@ impl Open {
     }
 
     /// The attributes with the type, the mode and the owners.
-    #[doc(hidden)]
     #[boxed]
     pub async fn unix_attributes(&self, caller: &mut Caller<'_>) -> Result<InodeAttributes> {
         let mut attributes = self.inode().attributes(caller).await?;
@@ -39,14 +37,12 @@ impl Open {
     }
 
     /// The inodes of the file system that users may still take, that are free, and all.
-    #[doc(hidden)]
     #[boxed]
     pub async fn inode_counts(&self, caller: &mut Caller<'_>) -> Result<[u64; 3]> {
         self.inode().inode_counts(caller).await
     }
 
     /// Lists a folder like [`list`](Open::list), with the host's names and those attributes.
-    #[doc(hidden)]
     pub async fn list_for_posix<P: Send + 'static>(
         &self,
         caller: &mut Caller<'_>,

@@ -101,7 +101,6 @@ impl Open {
     }
 
     /// Makes those bytes zero, and frees their space.
-    #[doc(hidden)]
     #[boxed]
     pub async fn punch_hole(&self, caller: &mut Caller<'_>, from: u64, to: u64) -> Result<()> {
         self.zero_range(caller, (from, to), true).await

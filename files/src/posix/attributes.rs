@@ -69,7 +69,6 @@ pub struct NewAttributes {
 
 impl NewAttributes {
     /// True if these attributes have an owner or a group.
-    #[doc(hidden)]
     pub fn has_owner_or_group(self) -> bool {
         self.uid.is_some() || self.gid.is_some()
     }
@@ -159,7 +158,6 @@ impl Inode {
 
     /// Syncs the owner, the group and the ACL that an NFS client gave with a creation. The node
     /// sets them after the file's first sync, so a power cut could undo them.
-    #[doc(hidden)]
     #[boxed]
     pub async fn sync_first_permissions(&self, caller: &mut Caller<'_>) -> Result<()> {
         self.run(caller, Cost::Long, |inode, _| Ok(inode.handle()?.flush_with_attributes()?)).await

@@ -1,4 +1,4 @@
-//! The delegations of NFS clients, and the locks that they wait for (rule level 18).
+//! The delegations of NFS clients, and the locks that they wait for.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use lease::{
-    Access, ByteRange, Command, ConnectionId, DELEGATIONS_SINCE, Delegation, FileKey, ForeignAccess, NfsClient, NfsCommand,
-    NfsOwner, NfsOwnerId, OpenId, Operation, Outcome, SessionId,
+    Access, ByteRange, Command, ConnectionId, Delegation, FileKey, ForeignAccess, NfsClient, NfsCommand, NfsOwner, NfsOwnerId,
+    OpenId, Operation, Outcome, SessionId,
 };
 use tenure_boxed::boxed;
 
@@ -24,7 +24,6 @@ use crate::terms::FileError;
 const WRITERS_RETURN_WITHIN: Duration = Duration::from_secs(1);
 
 /// Something that the NFS server has to pass on to a client.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NfsNotice {
     /// The client has to return the delegation with this open.
@@ -36,21 +35,13 @@ pub enum NfsNotice {
 }
 
 /// The NFS server's end of the notices. It must not block.
-#[doc(hidden)]
 pub trait NfsListener: std::fmt::Debug + Send + Sync {
     /// The table has a notice for the server.
     fn tell(&self, notice: NfsNotice);
 }
 
 impl Service {
-    /// True once the table grants delegations, passes locks on, and remembers which request has changed a name.
-    #[doc(hidden)]
-    pub fn has_delegations(&self) -> bool {
-        self.near.as_ref().is_some_and(|near| near.rule_level() >= DELEGATIONS_SINCE)
-    }
-
     /// Sets the receiver of this incarnation's notices for NFS clients. Only the first call counts.
-    #[doc(hidden)]
     pub fn listen_for_nfs(&self, listener: Box<dyn NfsListener>) {
         self.nfs_listener.get_or_init(|| listener);
     }
@@ -60,7 +51,6 @@ impl Service {
     }
 
     /// Closes an open that this node has not used, together with its next request. False if too many requests wait.
-    #[doc(hidden)]
     pub fn close_unused_later(self: &Arc<Self>, session: SessionId, open: OpenId) -> bool {
         let Some(closing) = self.table.defer(&Command::Close { session, open }, &[]) else { return false };
         let service = Arc::clone(self);
@@ -75,10 +65,11 @@ impl Service {
 
     /// Recalls the write delegations that other clients have of these files, because only a holder
     /// knows its file's size (RFC 8881, 10.4.3). Returns false if there are none.
-    #[doc(hidden)]
     #[boxed]
     pub async fn recall_writers(&self, asker: NfsClient, mut files: Vec<FileKey>) -> Result<bool> {
-        let Some(near) = self.near.as_ref().filter(|_| !files.is_empty()) else { return Ok(false) };
+        if files.is_empty() {
+            return Ok(false);
+        }
         // A holder without a session is between two nodes, and cannot hear of a recall.
         let is_writer = move |open: &lease::OpenInfo| {
             open.delegation == Some(Delegation::Write) && open.client != asker.guid() && open.session.is_some()
@@ -87,7 +78,7 @@ impl Service {
             files.retain(|file| state.file_info(file).is_some_and(|info| info.opens.iter().any(is_writer)));
             files
         };
-        let (_, files) = near.read(delegated).await.ok_or(Error::Unavailable)?;
+        let (_, files) = self.near.read(delegated).await.ok_or(Error::Unavailable)?;
         if files.is_empty() {
             return Ok(false);
         }
@@ -103,21 +94,18 @@ impl Service {
     }
 
     /// Gives the locks of one owner to another owner of the same client.
-    #[doc(hidden)]
     #[boxed]
     pub async fn pass_locks(&self, file: FileKey, from: NfsOwner, to: NfsOwnerId) -> Result<()> {
         Ok(self.table.begin_nfs_command(&NfsCommand::PassLocks { file, from, to })?.finish().await.map(drop)?)
     }
 
     /// True if this owner has locked any byte of the range.
-    #[doc(hidden)]
     #[boxed]
     pub async fn has_locks_in(&self, file: FileKey, owner: NfsOwner, range: ByteRange) -> Result<bool> {
         self.read_table(move |state| state.has_nfs_locks_in(&file, owner, range)).await
     }
 
     /// The files and owners of a client's locks.
-    #[doc(hidden)]
     #[boxed]
     pub async fn lock_owners(&self, client: NfsClient) -> Result<BTreeSet<(FileKey, NfsOwner)>> {
         self.read_table(move |state| state.nfs_lock_owners(client)).await
@@ -126,14 +114,12 @@ impl Service {
 
 impl Inode {
     /// Notes the open of the client's delegation, so that the client's own change of attributes does not recall that.
-    #[doc(hidden)]
     #[must_use]
     pub fn under_delegation(self, delegation: Option<OpenId>) -> Inode {
         Inode { delegation, ..self }
     }
 
     /// Records an open that the client has made by itself under a delegation. The caller has checked the rights: the file's mode may refuse them by now.
-    #[doc(hidden)]
     #[boxed]
     pub async fn open_delegated(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
         caller.enter(&self.share)?;
@@ -159,7 +145,6 @@ impl Inode {
 impl Open {
     /// Ends a period of use of a delegation's open, which stays in the table. It does for the writes what a close would: it reports their
     /// errors, and breaks the leases on the folder.
-    #[doc(hidden)]
     #[boxed]
     pub async fn rest(&self, caller: &mut Caller<'_>) -> Result<()> {
         if self.handle.has_written() {

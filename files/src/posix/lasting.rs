@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use lease::{
-    ByteRange, ClientGuid, CreateGuid, FileKey, LASTING_SINCE, LOCK_BYTES, LastingOpen, LockOwner, NfsLock, NfsOwner, NfsUnlock,
-    OpenId, Operation, RangeLock, Reconnect, SessionId,
+    ByteRange, ClientGuid, CreateGuid, FileKey, LOCK_BYTES, LastingOpen, LockOwner, NfsLock, NfsOwner, NfsUnlock, OpenId,
+    Operation, RangeLock, Reconnect, SessionId,
 };
 use tenure_boxed::boxed;
 
@@ -98,7 +98,6 @@ impl Inode {
     }
 
     /// Locks a range. With `wait`, it waits behind the locks and the earlier waiters of both protocols, until the caller cancels.
-    #[doc(hidden)]
     #[boxed]
     pub async fn ask_for_lock(&self, caller: &mut Caller<'_>, (owner, lock): (NfsOwner, RangeLock), wait: bool) -> Result<()> {
         // A lock inside an existing lock splits that lock, so the table may gain two records.
@@ -122,7 +121,6 @@ impl Inode {
 impl Caller<'_> {
     /// Unlocks a range for a client. A client without room in the table may still unlock, but not
     /// cut a lock in two.
-    #[doc(hidden)]
     #[boxed]
     pub async fn unlock_range(&mut self, file: FileKey, owner: NfsOwner, range: ByteRange) -> Result<()> {
         let asked = file.clone();
@@ -141,38 +139,8 @@ impl Share {
 }
 
 impl Service {
-    /// True once the cluster follows the rules that NFS needs.
-    pub fn has_lasting_opens(&self) -> bool {
-        self.near.as_ref().is_some_and(|near| near.rule_level() >= LASTING_SINCE)
-    }
-
-    /// True while a node of the cluster may lack NFS 4.2. A client that fails over to that node could not go on.
-    #[doc(hidden)]
-    pub fn lacks_nfs_4_2(&self) -> bool {
-        self.near.as_ref().is_some_and(|near| (LASTING_SINCE..lease::QUOTAS_SINCE).contains(&near.rule_level()))
-    }
-
-    /// True once every node takes a umask. A client goes on sending one after a failover.
-    #[doc(hidden)]
-    pub fn takes_umasks(&self) -> bool {
-        self.near.as_ref().is_some_and(|near| near.rule_level() >= lease::MODES_SINCE)
-    }
-
-    /// True once every node takes Kerberos. A client goes on using Kerberos after a failover.
-    #[doc(hidden)]
-    pub fn has_nfs_kerberos(&self) -> bool {
-        self.near.as_ref().is_some_and(|near| near.rule_level() >= lease::NFS_KERBEROS_SINCE)
-    }
-
-    /// True once every node has the POSIX extensions of SMB. A client goes on using them after a
-    /// failover.
-    #[doc(hidden)]
-    pub fn has_unix_files(&self) -> bool {
-        self.near.as_ref().is_some_and(|near| near.rule_level() >= lease::UNIX_FILES_SINCE)
-    }
-
     pub(crate) async fn read_table<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Result<T> {
-        self.near.as_ref().ok_or(Error::Unavailable)?.read_newest(read).await.ok_or(Error::Unavailable)
+        self.near.read_newest(read).await.ok_or(Error::Unavailable)
     }
 
     /// The opens of a client whose names lie between these two.
@@ -191,7 +159,6 @@ impl Service {
     }
 
     /// The user name under which the table has an open. None if the open has ended.
-    #[doc(hidden)]
     #[boxed]
     pub async fn user_of(&self, open: &LastingOpen) -> Result<Option<String>> {
         let (file, id) = (open.file.clone(), open.id);
@@ -203,7 +170,6 @@ impl Service {
     ///
     /// An OPEN may still be under way in a session that its client has left. If the table granted
     /// it later, the client would never close it.
-    #[doc(hidden)]
     #[boxed]
     pub async fn end_former_sessions(&self, client: ClientGuid, user: &str, spared: Option<SessionId>) -> Result<()> {
         let owned_user = user.to_owned();

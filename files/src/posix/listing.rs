@@ -22,7 +22,6 @@ impl Inode {
 
     /// The entries that `select` makes of this folder's names: the first in sort order, as many as
     /// fit in memory.
-    #[doc(hidden)]
     pub async fn window<T: Ord + Send + 'static>(
         &self,
         caller: &mut Caller<'_>,

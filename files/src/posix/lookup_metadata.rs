@@ -39,7 +39,6 @@ impl Inode {
 
     /// Makes later calls read the file's metadata again. See
     /// [`Waiter::may_reuse_lookups`](crate::Waiter::may_reuse_lookups).
-    #[doc(hidden)]
     pub fn forget_lookup(&mut self) {
         self.lookup_metadata = None;
     }

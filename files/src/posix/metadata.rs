@@ -13,7 +13,6 @@ use crate::terms::{AccessMask, CompletionFilter, FileError, FullEa, SecurityInfo
 
 impl Inode {
     /// The entries of its ACL. None for a special file, which has no ACL.
-    #[doc(hidden)]
     #[boxed]
     pub async fn acl(&self, caller: &mut Caller<'_>) -> Result<Option<Vec<Ace>>> {
         let (Ok(handle), Some(ids)) = (self.handle(), &self.share.view.ids) else { return Ok(None) };
@@ -23,7 +22,6 @@ impl Inode {
     }
 
     /// Replaces its ACL. Fails with [`Error::InvalidOwner`] if an entry names no account.
-    #[doc(hidden)]
     #[boxed]
     pub async fn set_acl(&self, caller: &mut Caller<'_>, acl: &[Ace]) -> Result<()> {
         caller.audit(&self.share, "permissions", || self.path_in_share(), None);
@@ -40,7 +38,6 @@ impl Inode {
     }
 
     /// Fails if an ACL names an unknown account, or is too long for any file.
-    #[doc(hidden)]
     #[boxed]
     pub async fn check_acl(&self, caller: &mut Caller<'_>, acl: &[Ace]) -> Result<()> {
         let ids = self.share.view.ids.as_ref().ok_or(FileError::Unsupported)?;
@@ -48,7 +45,6 @@ impl Inode {
     }
 
     /// Its extended attributes. Their names lack the prefix `user.`, as under Samba.
-    #[doc(hidden)]
     #[boxed]
     pub async fn xattrs(&self, caller: &mut Caller<'_>) -> Result<Vec<FullEa>> {
         if matches!(self.file_type(), FileType::Special(_)) {
@@ -61,7 +57,6 @@ impl Inode {
     /// Sets the extended attribute with exactly this name, or removes it if there is no value.
     ///
     /// With `must_exist` it fails unless the attribute's presence is that: with [`FileError::Exists`], or with [`FileError::NotFound`].
-    #[doc(hidden)]
     #[boxed]
     pub async fn set_xattr(
         &self,

@@ -79,7 +79,6 @@ impl Inode {
 
     /// Like [`remove_name`](Self::remove_name). With a `kind` it fails for an entry of the other
     /// kind. Special files count as files.
-    #[doc(hidden)]
     #[boxed]
     pub async fn remove_name_of(&self, caller: &mut Caller<'_>, name: &Name, kind: Option<Kind>) -> Result<()> {
         // A user's home is writable, but the name of that home is not the user's.

@@ -19,7 +19,6 @@ use crate::terms::{AccessMask, CreateDisposition, CreateOptions, FileError, Kind
 impl Inode {
     /// The mode for a new entry of this folder, from the mode and the umask of the client's
     /// program.
-    #[doc(hidden)]
     #[boxed]
     pub async fn mode_for_new(&self, caller: &mut Caller<'_>, new: FileType, mode: Option<u32>, umask: u32) -> Result<Option<u32>> {
         let depends_on_folder =
@@ -90,12 +89,10 @@ impl Inode {
         self.share.check_special_kind(&caller.token, kind)?;
         let mut folder = self.clone();
         let mut retry = Retry::new();
-        // From rule level 27 the file's own intent records the request.
-        let intent = if caller.service.has_request_keys() { None } else { self.intend_making_if_free(caller, &name).await? };
         let made = loop {
             match folder.add_special(caller, &name, SpecialFile { kind, target: target.clone() }).await {
                 Err(Error::File(FileError::PathNotFound)) => folder = folder.follow_move(caller, &mut retry).await?,
-                made => break self.settle_making(caller, intent, made)?,
+                made => break made?,
             }
         };
         caller.waiter.note_made();

@@ -31,7 +31,6 @@ impl Inode {
     ///
     /// The owner always may, because the node cannot know which mode the file had when a program
     /// opened it (RFC 1813, 4.4). The owner could change that mode anyway.
-    #[doc(hidden)]
     #[boxed]
     pub async fn require_data_access(&self, caller: &mut Caller<'_>, writes: bool) -> Result<()> {
         // The inode may be that of a transient open from before a change of the share's keys.
@@ -54,7 +53,6 @@ impl Inode {
     }
 
     /// Opens the file for a caller that has passed [`require_data_access`](Self::require_data_access).
-    #[doc(hidden)]
     #[boxed]
     pub async fn open_transient(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
         match self.open(caller, request).await {
@@ -67,7 +65,6 @@ impl Inode {
     ///
     /// An NFS 3 client only asks for the attributes when a program opens a file. With an old size it
     /// would never read the new data, and would append in the wrong place.
-    #[doc(hidden)]
     #[boxed]
     pub async fn recall_cached_writes(&self, caller: &mut Caller<'_>) -> Result<bool> {
         if self.file_type() != FileType::File || self.version.is_some() {
@@ -111,19 +108,17 @@ impl Caller<'_> {
 impl Service {
     /// Reads this node's copy of the table, which may lack the newest entries.
     async fn read_own_table<T: Send + 'static>(&self, read: impl FnOnce(&State) -> T + Send + 'static) -> Result<T> {
-        let (_, found) = self.near.as_ref().ok_or(Error::Unavailable)?.read(read).await.ok_or(Error::Unavailable)?;
+        let (_, found) = self.near.read(read).await.ok_or(Error::Unavailable)?;
         Ok(found)
     }
 
     /// The owners of one client that have locked any byte of a range.
-    #[doc(hidden)]
     #[boxed]
     pub async fn lock_owners_in(&self, file: FileKey, client: NfsClient, range: ByteRange) -> Result<BTreeSet<NfsOwner>> {
         self.read_table(move |state| state.nfs_owners_in(&file, client, range)).await
     }
 
     /// Frees NLM locks for an operator. Returns their file's path, or none if there are no such locks.
-    #[doc(hidden)]
     #[boxed]
     pub async fn end_nlm_locks(&self, id: LockId) -> Result<Option<String>> {
         let find = move |state: &State| {

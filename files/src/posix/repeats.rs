@@ -16,14 +16,12 @@ use crate::terms::{FileError, Name};
 
 impl Service {
     /// The change that an earlier try of this request has made, or may have.
-    #[doc(hidden)]
     #[boxed]
     pub async fn change_for(&self, request: NfsRequest) -> Result<Option<AskedChange>> {
         self.read_table(move |state| state.change_for(request)).await
     }
 
     /// Tells the table, together with the next request, that the client will not repeat this one.
-    #[doc(hidden)]
     pub fn forget_change(&self, request: NfsRequest) {
         // The table forgets the change after a while anyway.
         drop(self.table.defer_nfs_command(&NfsCommand::Forget(request)));
@@ -77,7 +75,6 @@ impl Inode {
     ///
     /// An entry that a lost node has made and not reported may lack its owner and mode. No client was told that it has made it, so the service
     /// removes it, and the request makes it again.
-    #[doc(hidden)]
     #[boxed]
     pub async fn is_of_earlier_try(&self, caller: &mut Caller<'_>, (kind, target): (FileType, &[u8])) -> Result<bool> {
         let is_alike = self.file_type() == kind && self.target().unwrap_or_default() == target;
@@ -87,7 +84,7 @@ impl Inode {
         match caller.service.change_for(request).await? {
             // The table records a new special file under an id that is derived from its name.
             Some(AskedChange::Done(file)) => return Ok(file == self.id() || file == stand_in),
-            Some(AskedChange::InDoubt) if !caller.service.has_expiring_custody(&self.share.config()) => {}
+            Some(AskedChange::InDoubt) => {}
             Some(_) | None => return Ok(false),
         }
         let file = self.key();
@@ -114,7 +111,6 @@ impl Inode {
     }
 
     /// The verifier of the exclusive create that made this file. None for any other entry.
-    #[doc(hidden)]
     #[boxed]
     pub async fn verifier(&self, caller: &mut Caller<'_>) -> Result<Option<[u8; 16]>> {
         if self.file_type() != FileType::File {
@@ -124,7 +120,6 @@ impl Inode {
     }
 
     /// Gives a file that [an earlier try has made](Inode::is_of_earlier_try) the verifier of this try, so that its exclusive creation succeeds.
-    #[doc(hidden)]
     #[boxed]
     pub async fn set_verifier(&self, caller: &mut Caller<'_>, verifier: [u8; 16]) -> Result<()> {
         self.run(caller, Cost::Long, move |inode, _| Ok(inode.handle()?.set_extra(Extra::Maker, &verifier)?)).await

@@ -209,7 +209,6 @@ impl VersionPlace {
 
 impl Share {
     /// The previous version with this id. [`FileError::NotFound`] if the snapshot is gone.
-    #[doc(hidden)]
     #[boxed]
     pub async fn version_inode(self: &Arc<Self>, caller: &mut Caller<'_>, id: VersionId) -> Result<Inode> {
         caller.enter(self)?;
@@ -236,7 +235,6 @@ impl Share {
 
 impl Inode {
     /// None for a live file.
-    #[doc(hidden)]
     pub fn version_id(&self) -> Option<VersionId> {
         self.version.as_ref().map(|place| place.id)
     }
@@ -249,7 +247,6 @@ impl Inode {
     /// for one first.
     ///
     /// A folder that is in no snapshot has none, so a copied tree can bring its own `.snapshot`.
-    #[doc(hidden)]
     #[boxed]
     pub async fn snapshot_list(&self, caller: &mut Caller<'_>, name: &Name) -> Result<Option<Inode>> {
         if name.host_bytes() != LIST_NAME.as_bytes() || self.version.is_some() || self.share.is_above_homes() {
@@ -272,13 +269,11 @@ impl Inode {
     }
 
     /// True if a client may have cached that this folder has no `.snapshot`.
-    #[doc(hidden)]
     pub fn has_lacked_snapshot_list(&self, service: &Service) -> bool {
         service.version_paths.awaiting.has(&self.key())
     }
 
     /// Like [`list`](Inode::list), for a `.snapshot` or a folder below one.
-    #[doc(hidden)]
     #[boxed]
     pub async fn list_versions(
         &self,

@@ -89,7 +89,6 @@ const IGNORED: [&str; 20] = [
 const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
 
 /// An option of an export that the nodes cannot follow, with what to write instead.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the option {word} {advice}")]
 pub struct UnknownOption {
@@ -124,7 +123,6 @@ impl ExportOptions {
     }
 
     /// Like [`parse`](Self::parse), with an error that names the option.
-    #[doc(hidden)]
     pub fn try_parse(text: &str) -> Result<ExportOptions, UnknownOption> {
         let mut options = ExportOptions::default();
         let mut squashes_all = false;
@@ -155,12 +153,6 @@ impl ExportOptions {
         let has_other_ids = (self.anonymous_uid, self.anonymous_gid) != (other.anonymous_uid, other.anonymous_gid);
         let admits_more_ports = self.needs_privileged_port == Some(false) && other.needs_privileged_port != Some(false);
         other.read_only && !self.read_only || squash(self) < squash(other) || has_other_ids || admits_more_ports
-    }
-
-    /// True if nodes below [`lease::NFS3_SINCE`] cannot read these options.
-    #[doc(hidden)]
-    pub fn has_port_rule(self) -> bool {
-        self.needs_privileged_port.is_some()
     }
 
     /// The uid under which a client's user acts.
@@ -197,7 +189,6 @@ impl fmt::Display for ExportOptions {
 impl ShareSpec {
     /// True if an NFS client may send requests from its port. `is_privilege_needed` holds for a
     /// network that has neither `secure` nor `insecure`.
-    #[doc(hidden)]
     pub fn admits_nfs_port(&self, client: SocketAddr, is_privilege_needed: bool) -> bool {
         client.port() < FIRST_UNPRIVILEGED_PORT
             || !self.export_options(Some(client.ip())).needs_privileged_port.unwrap_or(is_privilege_needed)

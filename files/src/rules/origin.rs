@@ -39,7 +39,6 @@ impl ShareSpec {
     /// True if the share's present keys let this user in through this connection.
     ///
     /// The front ends ask for each request, and the file service asks again on each way to a file.
-    #[doc(hidden)]
     pub fn lets_in(&self, token: &Token, origin: &Origin) -> bool {
         match origin.protocol {
             Protocol::Smb => self.admits(token) && self.admits_host(Some(origin.address)),

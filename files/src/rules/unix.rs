@@ -5,7 +5,6 @@ use identity::{Sid, Token};
 
 /// Which permissions count on a share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Permissions {
     /// The access lists that clients set. All files belong to the node's user.
     Windows,
@@ -15,7 +14,6 @@ pub enum Permissions {
 
 /// The settings that count only with [`Permissions::Unix`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 #[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own, as an operator writes it")]
 pub struct UnixRules {
     /// These users and groups act as root.

@@ -140,7 +140,6 @@ impl Judged {
 impl Share {
     /// Explains a user's access to a path in this share. It changes nothing, and breaks no lease.
     /// Without an `address`, the key `hosts` is left out.
-    #[doc(hidden)]
     #[boxed]
     pub async fn explain_access(
         self: Arc<Self>,

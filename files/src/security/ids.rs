@@ -48,7 +48,6 @@ pub(super) fn own_ids(ids: &[UnixId]) -> &[UnixId] {
 
 impl Shares {
     /// The gid of a group of the catalog or the domain. None if it has none.
-    #[doc(hidden)]
     #[boxed]
     pub async fn gid_of_group(&self, accounts: Accounts<'_>, group: Sid) -> Result<Option<u32>, String> {
         let ids = Ids::new(accounts);

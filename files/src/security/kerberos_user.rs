@@ -101,7 +101,6 @@ impl KerberosUser {
 
 impl Share {
     /// The token of an NFS request with Kerberos, under the options of its client's network.
-    #[doc(hidden)]
     #[boxed]
     pub async fn kerberos_user_at(&self, client: IpAddr, user: &KerberosUser) -> Result<Arc<Token>> {
         let (config, accounts) = (self.config(), self.view.ids.as_ref().ok_or(Error::Unavailable)?);

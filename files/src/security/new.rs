@@ -90,9 +90,6 @@ impl Share {
     fn inherited_within(&self, new: Descriptor, folders: &[Vec<u8>], kind: Kind, mode: u32) -> storage::Result<Descriptor> {
         let mut new = new.completed(&self.config(), folders, kind).within_mode(mode, kind).ok_or(DescriptorTooLarge)?;
         new.control |= DACL_PROTECTED;
-        if kind == Kind::Directory && new.mode_limits_x() && !self.volume.checks_traversal() {
-            return new.with_inheritance_within(mode).ok_or(DescriptorTooLarge);
-        }
         Ok(new)
     }
 

@@ -25,7 +25,6 @@ const SPECIAL: [(&str, &[u8]); 4] =
 
 /// An entry of an NFS ACL.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Ace {
     /// False if it denies the rights.
     pub allows: bool,

@@ -126,7 +126,6 @@ impl Ids {
 impl Share {
     /// The uid or gid for an owner that an NFS client has sent as a name, such as `alice@example.com`. Macs do that.
     /// Linux sends names with Kerberos.
-    #[doc(hidden)]
     #[boxed]
     pub async fn id_named(&self, name: &str, is_user: bool) -> Result<Option<u32>> {
         let accounts = self.view.ids.as_ref().ok_or(Error::Unavailable)?;
@@ -160,7 +159,6 @@ impl Share {
     }
 
     /// The user of an NFS request, under the options of its client's network.
-    #[doc(hidden)]
     #[boxed]
     pub async fn nfs_user_at(&self, client: Option<IpAddr>, uid: u32, gids: &[u32]) -> Result<Token> {
         let (config, accounts) = (self.config(), self.view.ids.as_ref().ok_or(Error::Unavailable)?);

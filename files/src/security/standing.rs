@@ -23,7 +23,6 @@ pub struct Standing(u64);
 
 impl ShareSpec {
     /// The user's standing under the share's present keys.
-    #[doc(hidden)]
     pub fn standing(&self, token: &Token) -> Standing {
         let unix = &self.unix;
         let mut hasher = DefaultHasher::new();
@@ -69,7 +68,6 @@ impl Share {
 
     /// Like [`Open::has_lost_rights`], for an open that waits in the table for its client. `path`
     /// is the file's in the volume, and `access` the mask that was granted.
-    #[doc(hidden)]
     #[boxed]
     pub async fn has_kept_open_lost_rights(self: &Arc<Self>, token: Token, file: FileKey, path: &str, access: u32) -> bool {
         // Only a session knows the ids that the host gives a user.
@@ -92,7 +90,6 @@ impl Share {
 impl Open {
     /// True if this user would no longer get the open's rights. A user who may only read the share
     /// keeps an open for writing, unless that has taken a lock.
-    #[doc(hidden)]
     #[boxed]
     pub async fn has_lost_rights(&self, token: Arc<Token>) -> bool {
         let has_locked = self.has_locked.load(Ordering::Relaxed);

@@ -83,18 +83,17 @@ impl Service {
             self.promise(leases)?;
             under.push(leases);
         }
-        let (_, is_quiet) = self.near.as_ref()?.read(move |state| state.closes_quietly(&file, id, written, folder)).await?;
+        let (_, is_quiet) = self.near.read(move |state| state.closes_quietly(&file, id, written, folder)).await?;
         is_quiet.then_some(under)
     }
 
     /// True if this node's copy of the table shows no use of these files, apart from opens whose closes are on their way.
     pub(crate) async fn seem_closed(self: &Arc<Self>, files: Vec<FileKey>) -> bool {
-        let Some(near) = &self.near else { return false };
         let service = Arc::clone(self);
         let read = move |state: &lease::State| {
             let closes = service.closes.0.lock();
             files.iter().all(|file| state.is_closed(file, |open| closes.opens.contains(&open)))
         };
-        near.read(read).await.is_some_and(|(_, closed)| closed)
+        self.near.read(read).await.is_some_and(|(_, closed)| closed)
     }
 }

@@ -47,8 +47,7 @@ struct Announced {
 #[derive(Debug)]
 pub(crate) struct Maker {
     service: Arc<Service>,
-    /// None on a share with early answers below rule level 22, which grants no leases on folders.
-    volume: Option<VolumeId>,
+    volume: VolumeId,
     folder: Mutex<Option<Use>>,
     departure: Option<Departure>,
     /// The folder that an NFS client has named by its handle. Its path may lead elsewhere by now.
@@ -78,7 +77,7 @@ pub(crate) struct EarlierLookup {
 #[derive(Debug)]
 struct Use {
     folder: FileId,
-    intent: Option<Arc<Announced>>,
+    intent: Arc<Announced>,
     /// The last call of [`Maker::announce`] has said no.
     is_awaited: bool,
     _underway: TaskTrackerToken,
@@ -86,7 +85,7 @@ struct Use {
 
 impl Drop for Use {
     fn drop(&mut self) {
-        self.intent.iter().for_each(|intent| *intent.used.lock() = Instant::now());
+        *self.intent.used.lock() = Instant::now();
     }
 }
 
@@ -104,7 +103,7 @@ impl Maker {
     ) -> Arc<Maker> {
         Arc::new(Maker {
             service: Arc::clone(service),
-            volume: (!service.has_expiring_custody(&share.config())).then(|| share.volume.id()),
+            volume: share.volume.id(),
             folder: Mutex::default(),
             departure: departure.cloned(),
             expected_folder,
@@ -139,11 +138,10 @@ impl Maker {
             return false;
         }
         let known = known.get_or_insert_with(|| {
-            let volume = self.volume.filter(|_| self.service.has_intents());
-            let intent = volume.map(|volume| self.service.announced(Folder { volume, id: folder }, path));
+            let intent = self.service.announced(Folder { volume: self.volume, id: folder }, path);
             Use { folder, intent, is_awaited: false, _underway: self.service.changes.token() }
         });
-        known.is_awaited = known.intent.as_ref().is_some_and(|intent| *intent.answer.borrow() != Some(Ok(())));
+        known.is_awaited = *known.intent.answer.borrow() != Some(Ok(()));
         let may_make = !known.is_awaited && self.service.allows() && !self.departure.as_ref().is_some_and(Departure::has_begun);
         self.may_have_made.fetch_or(may_make, Relaxed);
         may_make
@@ -151,9 +149,13 @@ impl Maker {
 
     /// Waits for the table after [`announce`](Maker::announce) has said no. False if the request has not failed for that reason.
     pub(crate) async fn wait(&self) -> Result<bool> {
-        let awaited =
-            self.folder.lock().as_mut().and_then(|known| known.intent.clone().filter(|_| std::mem::take(&mut known.is_awaited)));
-        let Some(mut answer) = awaited.map(|intent| intent.answer.clone()) else { return Ok(false) };
+        let mut answer = match &mut *self.folder.lock() {
+            Some(known) if known.is_awaited => {
+                known.is_awaited = false;
+                known.intent.answer.clone()
+            }
+            Some(_) | None => return Ok(false),
+        };
         let answer = answer.wait_for(Option::is_some).await.ok().and_then(|answer| *answer);
         answer.unwrap_or(Err(Error::Unavailable)).map(|()| true)
     }
@@ -209,21 +211,22 @@ impl Service {
     ///
     /// The table cannot tell such a file from one that a program on the host has made, so the wait has a limit.
     pub(crate) async fn await_maker(&self, file: &FileKey, folder: FileId) {
-        let Some(near) = self.near.as_ref().filter(|_| self.has_intents()) else { return };
         let (folder, file, (patience, pause), begun) = (Folder::beside(file, folder), file.clone(), MAKER_AWAITED, Instant::now());
         let is_made_early = || self.table.with_custodian(|custodian, _| custodian.has_made(&file)) == Some(true);
         let known = file.clone();
-        if is_made_early() || near.read(move |state| state.has_heard_of(&known)).await.is_some_and(|(_, has_heard)| has_heard) {
+        if is_made_early() || self.near.read(move |state| state.has_heard_of(&known)).await.is_some_and(|(_, has_heard)| has_heard)
+        {
             return;
         }
         let server = self.table.id();
         while begun.elapsed() < patience && !is_made_early() {
             let file = file.clone();
             let is_unreported = move |state: &lease::State| state.is_created_in(folder) && !state.has_heard_of(&file);
-            if near.read_newest(is_unreported).await != Some(true) {
+            if self.near.read_newest(is_unreported).await != Some(true) {
                 return;
             }
-            if near
+            if self
+                .near
                 .read(move |state| state.custodian_of(folder))
                 .await
                 .and_then(|(_, lent_to)| lent_to)

@@ -34,8 +34,11 @@ impl Service {
     pub(crate) async fn await_brick_locks(&self, file: &FileKey) {
         let is_on_gluster =
             self.shares.of_volume(file.volume).is_some_and(|slot| matches!(slot.storage(), Some(Storage::Gluster(_))));
-        let (Some(near), file) = (self.near.as_ref().filter(|_| is_on_gluster), file.clone()) else { return };
-        let Some((_, Some(since))) = near.read(move |state| state.since_interrupted_rename(&file)).await else { return };
+        if !is_on_gluster {
+            return;
+        }
+        let file = file.clone();
+        let Some((_, Some(since))) = self.near.read(move |state| state.since_interrupted_rename(&file)).await else { return };
         let all_machines_are_back = async {
             sleep(BRICK_PROBES_AFTER.saturating_sub(since)).await;
             while !self.shares.members().is_some_and(|members| members.iter().all(|member| member.status.is_some())) {
@@ -69,7 +72,6 @@ impl Service {
                 return;
             }
             sleep(UNSERVED_RETRY).await;
-            // Below rule level 5 the cluster refuses it.
             if self.shares.is_served_elsewhere(volume) && self.table.call(&decline).await.is_ok() {
                 return;
             }
@@ -117,11 +119,10 @@ impl Service {
 
     /// Waits a moment for the deletion of a file that the close of its last stream has ordered, so that the client finds the file gone.
     pub(crate) async fn await_deletion(&self, file: &FileKey) {
-        let Some(near) = &self.near else { return };
         let ((patience, pause), begun) = (DELETION_AWAITED, Instant::now());
         while begun.elapsed() < patience && self.deletes(file).await == Some(true) {
             let file = file.clone();
-            if near.read(move |state| state.owes_deletion(&file)).await.is_none_or(|(_, is_owed)| !is_owed) {
+            if self.near.read(move |state| state.owes_deletion(&file)).await.is_none_or(|(_, is_owed)| !is_owed) {
                 return;
             }
             sleep(pause).await;

@@ -1,14 +1,11 @@
-//! Follows the table's intents: whether the cluster has them, whether names have changed, and which intents a lost node has left in doubt.
+//! Follows the table's intents: whether names have changed, and which intents a lost node has left in doubt.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use lease::{
-    FileKey, INTENTS_SINCE, Intent, IntentCommand, IntentCounts, NameChange, OpenId, RequestId, STRANDED_OPENS_SINCE, SessionId,
-    VolumeId,
-};
+use lease::{FileKey, Intent, IntentCommand, IntentCounts, NameChange, OpenId, RequestId, SessionId, VolumeId};
 use storage::Error::{AccessDenied, InvalidName, NotDirectory, NotFound, PathNotFound};
 use storage::{Handle, SmbPath, Volume};
 use tokio::sync::watch;
@@ -25,7 +22,7 @@ const SEARCHES_MAX: usize = 8;
 
 /// The number of changes of names that this node knew of at some moment.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct NamesMark(Option<u64>);
+pub(crate) struct NamesMark(u64);
 
 /// An intent that a lost node has left in doubt.
 struct Doubt {
@@ -45,59 +42,38 @@ struct DoubtGroup {
 }
 
 impl Service {
-    fn intent_counts(&self) -> Option<IntentCounts> {
-        self.intent_counts.as_ref().map(|counts| *counts.borrow()).filter(|counts| counts.rule_level >= INTENTS_SINCE)
-    }
-
     /// The changes of names that this node's copy of the table has seen.
     pub(crate) fn name_changes(&self) -> u64 {
-        self.intent_counts().map_or(0, |counts| counts.name_changes)
-    }
-
-    /// True once every node knows intents.
-    pub(crate) fn has_intents(&self) -> bool {
-        self.intent_counts().is_some()
-    }
-
-    /// True once every node enforces the key `size`. An older node would leave a quota behind when the key goes.
-    pub(crate) fn enforces_sizes(&self) -> bool {
-        self.intent_counts().is_some_and(|counts| counts.rule_level >= lease::QUOTAS_SINCE)
+        self.intent_counts.borrow().name_changes
     }
 
     /// True if the table has granted the intent of this request, and no client has its files open.
     pub(crate) async fn holds_unopened(&self, request: RequestId) -> bool {
-        let Some(near) = &self.near else { return false };
-        near.read(move |state| state.holds_unopened(request)).await.is_some_and(|(_, holds)| holds)
+        self.near.read(move |state| state.holds_unopened(request)).await.is_some_and(|(_, holds)| holds)
     }
 
     /// Taken before the service looks a name up.
     pub(crate) fn names_mark(&self) -> NamesMark {
-        NamesMark(self.intent_counts().map(|counts| counts.name_changes + self.early_name_changes.load(Ordering::SeqCst)))
+        NamesMark(self.name_changes() + self.early_name_changes.load(Ordering::SeqCst))
     }
 
     /// False if no client has changed any name between the mark and the last answer of the table.
     pub(crate) fn may_have_changed_names(&self, NamesMark(before): NamesMark) -> bool {
         // Another node's table may be ahead of this node's.
         let attached = self.attachment.borrow().as_ref().map(|attached| attached.node);
-        let is_near = attached == self.near.as_ref().map(rpc::NearTable::node);
-        self.has_intents() && (!is_near || self.names_mark().0 != before)
+        attached != Some(self.near.node()) || self.names_mark().0 != before
     }
 
-    /// Takes FILE_DELETE_ON_CLOSE back from an open that its client will not get. False if the cluster cannot do that yet.
-    pub(crate) async fn keep_at_close(&self, session: SessionId, open: OpenId) -> Result<bool> {
-        if self.has_intents() {
-            self.table.begin_intent_command(&IntentCommand::KeepAtClose { session, open })?.finish().await?;
-        }
-        Ok(self.has_intents())
+    /// Takes FILE_DELETE_ON_CLOSE back from an open that its client will not get.
+    pub(crate) async fn keep_at_close(&self, session: SessionId, open: OpenId) -> Result<()> {
+        self.table.begin_intent_command(&IntentCommand::KeepAtClose { session, open })?.finish().await?;
+        Ok(())
     }
 
     /// The paths at which the storage may have an open file, after every rename that any node has begun. None without a quorum.
     pub(crate) async fn paths_of(&self, file: &FileKey) -> Option<Vec<Arc<str>>> {
         let file = file.clone();
-        match &self.near {
-            Some(near) => near.read_newest(move |state| state.paths_of(&file)).await,
-            None => Some(Vec::new()),
-        }
+        self.near.read_newest(move |state| state.paths_of(&file)).await
     }
 
     /// Opens a file that the table knows: at one of these paths, or else at one that the table has for it now.
@@ -117,27 +93,25 @@ impl Service {
         Err(storage::Error::Unavailable)
     }
 
-    /// Tells the table that this server supports intents and stranded opens, once the rule level
-    /// has them. It also resolves the intents of lost servers, until the incarnation ends.
+    /// Tells the table that this server supports intents and stranded opens. It also resolves the
+    /// intents of lost servers, until the incarnation ends.
     pub(super) async fn follow_intents(service: Weak<Service>, mut counts: watch::Receiver<IntentCounts>) {
         let (mut has_accepted, mut resolving) = (false, BTreeMap::new());
         let mut strands_opens = false;
         loop {
             let now = *counts.borrow_and_update();
             let Some(alive) = service.upgrade().filter(|service| service.allows()) else { return };
-            if now.rule_level >= INTENTS_SINCE && !has_accepted {
+            if !has_accepted {
                 has_accepted = alive.tell_table(&IntentCommand::Accept).await;
             }
-            if now.rule_level >= STRANDED_OPENS_SINCE && !strands_opens {
+            if !strands_opens {
                 strands_opens = alive.accept_stranded_opens().await;
             }
             if now.in_doubt > 0 {
                 alive.begin_resolving(&mut resolving).await;
             }
             drop(alive);
-            let has_to_accept =
-                now.rule_level >= INTENTS_SINCE && !has_accepted || now.rule_level >= STRANDED_OPENS_SINCE && !strands_opens;
-            if now.in_doubt > 0 || has_to_accept {
+            if now.in_doubt > 0 || !has_accepted || !strands_opens {
                 tokio::time::sleep(DOUBT_RETRY).await;
             } else if counts.changed().await.is_err() {
                 return;
@@ -164,8 +138,7 @@ impl Service {
             }
             doubts
         };
-        let Some(near) = &self.near else { return };
-        for (group, doubts) in near.read(by_group).await.map(|(_, doubts)| doubts).unwrap_or_default() {
+        for (group, doubts) in self.near.read(by_group).await.map(|(_, doubts)| doubts).unwrap_or_default() {
             if let Some(share) = self.shares.of_volume(group.volume).and_then(|slot| slot.served_now()) {
                 let service = Arc::clone(self);
                 let resolve = async move {
@@ -203,7 +176,7 @@ impl Service {
     /// folders, and finishes its special files.
     async fn look_at_storage(self: &Arc<Self>, share: &Arc<Share>, doubt: &Doubt) -> Result<bool> {
         let intent = Arc::clone(&doubt.intent);
-        if intent.change == NameChange::Create && self.knows_unfinished_files() {
+        if intent.change == NameChange::Create {
             match self.open_known(share, &intent.file, vec![Arc::clone(&intent.path)]).await {
                 Err(NotFound) => {
                     let number = doubt.number;
@@ -222,10 +195,6 @@ impl Service {
             None => is_done(&of_share, &intent),
         };
         Ok(!doubt.has_lost_race && share.run(Cost::Long, look).await?)
-    }
-
-    fn knows_unfinished_files(&self) -> bool {
-        self.intent_counts().is_some_and(|counts| counts.rule_level >= lease::UNFINISHED_FILES_SINCE)
     }
 }
 

@@ -81,7 +81,7 @@ impl Service {
 
     /// Waits for a lock. A `frequent` one is taken many times in a row.
     pub(crate) async fn lock(self: &Arc<Self>, file: FileKey, frequent: bool) -> Result<Lock, CallError> {
-        let key = (frequent && self.has_promises()).then(|| self.begin_lease(&file)).flatten();
+        let key = if frequent { self.begin_lease(&file) } else { None };
         let lock = self.open_lock(file.clone(), key).await;
         if !lock.as_ref().is_ok_and(|lock| lock.lease.is_some()) {
             self.locks.leases.lock().retain(|_, lease| Some(lease.key) != key);

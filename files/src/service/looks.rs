@@ -122,9 +122,8 @@ impl Service {
         }
         let (handle, parent) = (Arc::clone(&open.handle), Some(open.handle.parent()));
         // The file may have moved into a lent folder. An open that names no folder has all of them recalled.
-        let moved = self.may_have_lent_folders(&open.share.config())
-            && !look.initialized()
-            && open.share.run(Cost::Short, move || Ok(handle.stays_in(parent, false))).await != Ok(true);
+        let moved =
+            !look.initialized() && open.share.run(Cost::Short, move || Ok(handle.stays_in(parent, false))).await != Ok(true);
         let wanted = lease::Open {
             session,
             file: open.key.clone(),
@@ -157,8 +156,7 @@ impl Service {
         if self.table.with_custodian(|custodian, _| custodian.deletes(file)) == Some(true) {
             return Some(true);
         }
-        let near = self.near.as_ref()?;
         let node = self.attachment.borrow().as_ref()?.node;
-        near.deletes(node, file).await
+        self.near.deletes(node, file).await
     }
 }

@@ -15,19 +15,15 @@ use crate::rules::Origin;
 impl Service {
     /// Records which account pays for `client`'s state in the lease table. Call this after starting
     /// a session for the client.
-    #[doc(hidden)]
     pub fn note_owner(&self, client: ClientGuid, origin: &Origin, is_guest: bool) {
-        if self.near.is_some() {
-            self.shares.table_budget.note_owner(client, Account::of(origin, is_guest));
-        }
+        self.shares.table_budget.note_owner(client, Account::of(origin, is_guest));
     }
 
     /// Fails if the machine of this session would exceed its part of a file's opens or locks.
     #[boxed]
     pub(crate) async fn check_file_limit(&self, session: SessionId, growth: Growth) -> std::result::Result<(), OverBudget> {
-        let Some(near) = &self.near else { return Ok(()) };
         let budget = Arc::clone(&self.shares.table_budget);
-        let checked = near.read(move |state| budget.check_file(state, session, &growth)).await;
+        let checked = self.near.read(move |state| budget.check_file(state, session, &growth)).await;
         // Without a replica to read, only the table's own limit holds.
         checked.map_or(Ok(()), |(_, verdict)| verdict)
     }
@@ -52,7 +48,7 @@ impl Service {
     /// Gives another node the time to record its early answers. A client that leaves that node may want to reconnect those opens.
     #[boxed]
     pub async fn await_early_answers_elsewhere(&self) {
-        if self.shares.iter().any(|slot| self.answers_early(&slot.config())) {
+        if self.shares.have_early_answers() {
             tokio::time::sleep(UNRECORDED_MAX * 2).await;
         }
     }

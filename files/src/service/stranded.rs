@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use lease::{ConnectionId, CreateGuid, FailoverCommand, OldHandle, OpenId, STRANDED_OPENS_SINCE, SessionId, ShareId, State};
+use lease::{ConnectionId, CreateGuid, FailoverCommand, OldHandle, OpenId, SessionId, ShareId, State};
 use tenure_boxed::boxed;
 use tenure_sdk::CallError;
 
@@ -17,12 +17,6 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 const OLD_SERVER_ENDS_WITHIN: Duration = Duration::from_secs(60);
 
 impl Service {
-    /// True once every node keeps the opens of SMB clients through a failover.
-    #[doc(hidden)]
-    pub fn strands_opens(&self) -> bool {
-        self.near.as_ref().is_some_and(|near| near.rule_level() >= STRANDED_OPENS_SINCE)
-    }
-
     /// Asks the table to strand this incarnation's opens when it ends. False if the table has not
     /// confirmed that.
     pub(super) async fn accept_stranded_opens(&self) -> bool {
@@ -31,24 +25,17 @@ impl Service {
 
     /// Ends the sessions of a connection that this node has given up. The table keeps their opens
     /// for the client.
-    #[doc(hidden)]
     #[boxed]
     pub async fn hand_over(&self, connection: ConnectionId) {
-        if !self.strands_opens() {
-            return self.disconnect(connection).await;
-        }
         self.await_changes_of(connection).await;
         self.hand_over_now(connection).await;
     }
 
     /// Like [`hand_over`](Service::hand_over), without the wait for the connection's running
     /// changes.
-    #[doc(hidden)]
     #[boxed]
     pub async fn hand_over_now(&self, connection: ConnectionId) {
-        if self.strands_opens()
-            && let Err(error) = self.table.call_failover(FailoverCommand::HandOver(connection)).await
-        {
+        if let Err(error) = self.table.call_failover(FailoverCommand::HandOver(connection)).await {
             tracing::debug!(%connection, %error, "the cluster has not confirmed a handover; the SDK retries");
         }
     }
@@ -61,8 +48,7 @@ impl Service {
         read: impl Fn(&State) -> T + Clone + Send + 'static,
     ) -> Result<T> {
         let read_locally = read.clone();
-        if let Some(near) = &self.near
-            && let Some((_, Some(found))) = near.read(move |state| state.knows_session(session).then(|| read_locally(state))).await
+        if let Some((_, Some(found))) = self.near.read(move |state| state.knows_session(session).then(|| read_locally(state))).await
         {
             return Ok(found);
         }
@@ -70,7 +56,6 @@ impl Service {
     }
 
     /// Tells the table that a client can act on the breaks of its stranded opens on a share.
-    #[doc(hidden)]
     #[boxed]
     pub async fn note_return(&self, session: SessionId, share: ShareId) {
         let begun = Instant::now();
@@ -95,16 +80,13 @@ impl Service {
 
     /// True if the table waits for this session's client to acknowledge a break of a stranded open,
     /// or to reconnect that open.
-    #[doc(hidden)]
     #[boxed]
     pub async fn awaits_sign_from(&self, session: SessionId) -> bool {
-        let Some(near) = self.near.as_ref().filter(|_| self.strands_opens()) else { return false };
-        matches!(near.read(move |state| state.awaits_sign_from(session)).await, Some((_, true)))
+        matches!(self.near.read(move |state| state.awaits_sign_from(session)).await, Some((_, true)))
     }
 
     /// Runs `work` that keeps a client from answering, such as its reconnect on slow storage.
     /// Meanwhile the service tells the table that the client is not silent.
-    #[doc(hidden)]
     pub async fn vouch_during<T>(&self, session: SessionId, share: ShareId, work: impl Future<Output = T>) -> T {
         let vouch = async {
             loop {
@@ -123,21 +105,18 @@ impl Service {
 
     /// The open without a session that a session's client knows by this CreateGuid, and true if
     /// that open is persistent.
-    #[doc(hidden)]
     #[boxed]
     pub async fn kept_open_named(&self, session: SessionId, guid: CreateGuid) -> Result<Option<(OpenId, bool)>> {
         self.read_since_start(session, move |state| state.kept_open_named(session, guid)).await
     }
 
     /// See [`State::old_handle`].
-    #[doc(hidden)]
     #[boxed]
     pub async fn old_handle(&self, session: SessionId, open: OpenId) -> Result<Option<OldHandle>> {
         self.read_table(move |state| state.old_handle(session, open)).await
     }
 
     /// Ends the use of an open that [`Share::borrow_open`] has returned. The table keeps the open.
-    #[doc(hidden)]
     #[boxed]
     pub async fn give_back(&self, session: SessionId, open: &Open) {
         open.closed.cancel();
@@ -152,7 +131,6 @@ impl Service {
     }
 
     /// Tells the operator that a client has asked in vain for an open from before a failover.
-    #[doc(hidden)]
     pub fn note_lost_open(&self, share: &Share, open: OpenId, path: Option<&str>) {
         let config = share.config();
         self.shares.fencing.damage.lock().note_lost_open(open, (config.volume, &config.name), path);

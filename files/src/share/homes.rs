@@ -19,7 +19,6 @@ const PREPARE_EVERY: Duration = Duration::from_secs(60);
 
 impl Share {
     /// The share as an NFS request sees it. None if the share has homes, but demands no Kerberos.
-    #[doc(hidden)]
     pub fn for_nfs(self: &Arc<Self>, accounts: Accounts<'_>, user: Option<&KerberosUser>) -> Option<Arc<Share>> {
         let config = self.config();
         if !config.is_personal() || config.nfs_security == NfsSecurity::Sys {
@@ -39,7 +38,6 @@ impl Share {
     }
 
     /// True for the view of the folders from the top of an NFS mount down to the users' homes.
-    #[doc(hidden)]
     pub fn is_above_homes(&self) -> bool {
         self.view.is_above_homes
     }
@@ -56,11 +54,10 @@ impl Share {
     }
 
     /// Makes the user's folder and gives that folder its quota, if the share asks for this.
-    #[doc(hidden)]
     #[boxed]
     pub async fn prepare_home(&self, service: &Arc<Service>, user: &KerberosUser, token: &Token) -> crate::Result<()> {
         let (Some(home), config) = (&self.view.home, self.config()) else { return Ok(()) };
-        let is_asked = config.make_folders || config.size.is_some() && service.enforces_sizes();
+        let is_asked = config.make_folders || config.size.is_some();
         let is_prepared = user.homes_prepared.lock().get(&config.share).is_some_and(|at| at.elapsed() < PREPARE_EVERY);
         if is_asked && !is_prepared && !home.is_read_only_for(token) {
             match Box::pin(home.provide_top(service, token)).await {

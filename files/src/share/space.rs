@@ -67,7 +67,6 @@ impl Share {
     }
 
     /// The sizes of the share's file system without any quota, and the attributes of its top folder.
-    #[doc(hidden)]
     #[boxed]
     pub async fn volume_facts(&self, caller: &mut Caller<'_>) -> Result<(Space, Stat)> {
         let (volume, top) = (self.live().volume.clone(), self.live().top());
@@ -122,7 +121,7 @@ impl Share {
     pub(crate) async fn limit_size(&self, service: &Service) {
         let config = self.config();
         let top = if config.is_personal() { Some(self.view.top.clone()) } else { super::top(&config.top, None) };
-        let Some(top) = top.filter(|_| service.enforces_sizes() && self.volume.mount().is_of_ceph()) else { return };
+        let Some(top) = top.filter(|_| self.volume.mount().is_of_ceph()) else { return };
         let sizes = Sizes::of(&service.shares.with_top(self.volume.id(), &top));
         *self.view.limited_to.lock() = config.size;
         if sizes.of_plain_shares.is_none() && sizes.of_home_shares.is_some() && !config.is_personal() {

@@ -8,7 +8,6 @@ use crate::rules::is_variable;
 
 impl Share {
     /// The top of this view in a list for administrators: `projects`, or `homes\alice`.
-    #[doc(hidden)]
     pub fn listed_top(&self) -> String {
         let config = self.config();
         let home = config.top.iter().zip(&self.live().view.top).skip_while(|(written, _)| !is_variable(written));

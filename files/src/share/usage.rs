@@ -89,7 +89,6 @@ impl Share {
     }
 
     /// The use of the share's folder. For a share with `%U`, one page of the homes.
-    #[doc(hidden)]
     pub fn usage<'a>(
         &'a self,
         shares: &'a Shares,

@@ -101,7 +101,6 @@ impl Share {
     }
 
     /// Also makes the user's folder and gives it its quota, if the share asks for that.
-    #[doc(hidden)]
     #[boxed]
     pub async fn connect_through(
         self: Arc<Self>,
@@ -140,7 +139,9 @@ impl Share {
             top(&config.top, user).ok_or_else(|| NotConnected::NoFolder("the user's name gives no name of a folder".to_owned()))?;
         let share = Arc::new(self.beside(Arc::clone(&self.registration), view));
         let prepare = async {
-            if let Some(service) = service.filter(|service| share.makes_folder_for(service, client)) {
+            if let Some(service) = service
+                && share.makes_folder_for(client)
+            {
                 Box::pin(share.provide_top(service, client.token)).await?;
             }
             let looked = Arc::clone(&share);
@@ -164,14 +165,13 @@ impl Share {
     }
 
     /// True if the client gets its user's folder made. One that names another user's home, or may only read, gets none.
-    fn makes_folder_for(&self, service: &Service, client: Connecting<'_>) -> bool {
+    fn makes_folder_for(&self, client: Connecting<'_>) -> bool {
         let config = self.config();
-        let is_asked = config.make_folders || config.size.is_some() && service.enforces_sizes();
+        let is_asked = config.make_folders || config.size.is_some();
         is_asked && client.home.is_none() && !self.is_read_only_for(client.token)
     }
 
     /// Asks the host for the gids of a user's new ticket. The groups that the user has left count no longer in any case.
-    #[doc(hidden)]
     #[boxed]
     pub async fn renew_ids(&self, token: &Token, user: &str) {
         let is_due = !self.view.of_host.lock().is_empty() && !token.domain_groups().is_empty() && token.uid().is_none();
@@ -190,7 +190,6 @@ impl Share {
     }
 
     /// The connected share for opens with the POSIX extensions, which see owners as uids and gids.
-    #[doc(hidden)]
     pub fn with_unix_ids(self: &Arc<Self>, accounts: Accounts<'_>) -> Arc<Share> {
         if self.view.ids.is_some() {
             return Arc::clone(self);

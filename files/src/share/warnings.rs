@@ -36,7 +36,6 @@ impl Warnings {
 
 impl Shares {
     /// The warning about a mount that has turned read-only, as ext4 does after an error.
-    #[doc(hidden)]
     pub const TURNED_READ_ONLY: &str = "its mount has turned read-only, so clients cannot write";
 }
 
@@ -47,13 +46,11 @@ impl Slot {
     }
 
     /// Sets or ends the warning that NFS clients cannot reach the share through this node.
-    #[doc(hidden)]
     pub fn warn_of_nfs(&self, warning: Option<String>) {
         self.served_now().inspect(|share| share.warn(Concern::Nfs, warning));
     }
 
     /// Sets or ends the warning that a client asks for a version of NFS that it cannot get.
-    #[doc(hidden)]
     pub fn warn_of_nfs_version(&self, client: IpAddr, warning: Option<String>) {
         self.served_now().inspect(|share| share.warn(Concern::NfsVersion(client), warning));
     }

@@ -1,21 +1,17 @@
-//! The cluster as the threads of a volume see it: its locks, its promises and its rule level.
+//! The cluster as the threads of a volume see it: its locks and its promises.
 
 use std::sync::Arc;
 
-use lease::{FileKey, Folder, PROMISES_SINCE, STORED_IDS_SINCE, Subject};
-use rpc::NearTable;
+use lease::{FileKey, Folder, Subject};
 use storage::{Cluster, ClusterLock, Term, Threads};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
-use super::members::Members;
 use crate::service::{Lock, Service};
 
-/// The lease table and the other members, for the volumes of one node.
+/// The lease table, for the volumes of one node.
 #[derive(Debug, Clone)]
 pub(super) struct NodeCluster {
-    near: NearTable,
-    members: watch::Receiver<Members>,
     service: watch::Receiver<Option<Arc<Service>>>,
     runtime: Handle,
 }
@@ -27,21 +23,12 @@ struct TableLock {
 }
 
 impl NodeCluster {
-    pub(super) fn new(
-        near: NearTable,
-        members: watch::Receiver<Members>,
-        service: watch::Receiver<Option<Arc<Service>>>,
-    ) -> NodeCluster {
-        NodeCluster { near, members, service, runtime: Handle::current() }
+    pub(super) fn new(service: watch::Receiver<Option<Arc<Service>>>) -> NodeCluster {
+        NodeCluster { service, runtime: Handle::current() }
     }
 
     fn service(&self) -> Option<Arc<Service>> {
         self.service.borrow().clone()
-    }
-
-    /// True once no node of an older version can come back.
-    pub(super) fn is_upgraded_for_good(&self) -> bool {
-        self.near.rule_level() >= STORED_IDS_SINCE
     }
 }
 
@@ -62,10 +49,6 @@ impl Cluster for NodeCluster {
         }
     }
 
-    fn locks_suffice(&self) -> bool {
-        self.near.rule_level() >= PROMISES_SINCE
-    }
-
     fn promise(&self, subject: Subject) -> Option<Term> {
         self.service.borrow().as_ref()?.promise(subject)
     }
@@ -76,40 +59,6 @@ impl Cluster for NodeCluster {
 
     fn want_names(&self, folder: Folder) {
         self.service().inspect(|service| service.want_promise_of(Subject::names, folder));
-    }
-
-    fn path_bytes_max(&self) -> usize {
-        lease::limits::path_bytes_max(self.near.rule_level())
-    }
-
-    fn reads_bundles(&self) -> bool {
-        self.near.rule_level() >= lease::BUNDLES_SINCE
-    }
-
-    fn knows_unfinished_files(&self) -> bool {
-        self.near.rule_level() >= lease::UNFINISHED_FILES_SINCE
-    }
-
-    fn reads_large_attributes(&self) -> bool {
-        self.near.rule_level() >= lease::LARGE_ATTRIBUTES_SINCE
-    }
-
-    fn checks_traversal(&self) -> bool {
-        self.near.rule_level() >= lease::MODES_SINCE
-    }
-
-    fn serves_macs(&self) -> bool {
-        self.near.rule_level() >= lease::MACS_SINCE
-    }
-
-    fn is_upgraded(&self) -> bool {
-        // The leader of a new cluster raises the rules only after some seconds. A restored share has to keep its ids before that.
-        let all_take_part = || {
-            let members = self.members.borrow();
-            let levels = members.as_ref()?.iter().map(|member| member.status.as_ref().map_or(0, |status| status.rule_level_max));
-            Some(levels.fold(self.near.rule_level_max(), u32::min) >= STORED_IDS_SINCE)
-        };
-        self.is_upgraded_for_good() || all_take_part().unwrap_or_default()
     }
 }
 

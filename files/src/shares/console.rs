@@ -30,12 +30,11 @@ pub trait Console: Debug + Send + Sync {
 
 impl Shares {
     /// Only the first call counts.
-    #[doc(hidden)]
     pub fn set_console(&self, console: Arc<dyn Console>) {
         self.console.get_or_init(|| console);
     }
 
-    #[doc(hidden)]
+    /// What administrators reach through Computer Management, once the node has set it.
     pub fn console(&self) -> Option<&dyn Console> {
         self.console.get().map(|console| &**console)
     }

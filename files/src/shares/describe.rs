@@ -8,11 +8,9 @@ use rpc::proto::v1 as pb;
 use super::users::UserBuckets;
 use super::{Running, Shares, Slot};
 use crate::config::ShareConfig;
-use crate::service::Service;
 
 impl Shares {
     /// The space of each share. `connections` has the clients of each share by its id.
-    #[doc(hidden)]
     pub fn summary(&self, connections: &BTreeMap<u64, u64>) -> pb::SummarizeSharesResponse {
         let shares = self.iter().map(|slot| pb::ShareSummary {
             name: slot.config().name.clone(),
@@ -25,8 +23,7 @@ impl Shares {
     }
 
     pub(super) async fn description(&self) -> pb::DescribeSharesResponse {
-        let service = self.running.get().and_then(|running| running.service.borrow().clone());
-        let shares = self.iter().map(|slot| slot.description(service.as_deref())).collect();
+        let shares = self.iter().map(|slot| slot.description()).collect();
         pb::DescribeSharesResponse { serves_smb: true, shares, user_differences: self.user_differences().await.unwrap_or_default() }
     }
 
@@ -47,7 +44,7 @@ impl Shares {
 }
 
 impl Slot {
-    fn description(&self, service: Option<&Service>) -> pb::ShareDescription {
+    fn description(&self) -> pb::ShareDescription {
         let spec = self.config();
         let ShareConfig {
             name,
@@ -62,9 +59,6 @@ impl Slot {
             continuously_available,
             scale_out,
         } = &spec.config;
-        // `tenure doctor` compares the value that is in effect, because older nodes have another
-        // default.
-        let early_answers = service.map_or(spec.allows_early_answers(), |service| service.answers_early(&spec));
         let settings = [
             ("id", share.get().to_string()),
             ("path", path.display().to_string()),
@@ -72,7 +66,7 @@ impl Slot {
             ("read_only", read_only.to_string()),
             ("follow_symlinks", follow_symlinks.to_string()),
             ("hide_if_denied", hide_if_denied.to_string()),
-            ("early_answers", early_answers.to_string()),
+            ("early_answers", spec.answers_early().to_string()),
             ("continuously_available", continuously_available.to_string()),
             ("scale_out", scale_out.to_string()),
         ];

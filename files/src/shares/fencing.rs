@@ -37,9 +37,6 @@ pub trait FenceOrders: Debug + Send + Sync {
     /// Has the table quarantine the files that a connection can change. False if the outcome is unknown.
     fn abandon(&self, connection: ConnectionId) -> BoxFuture<'_, bool>;
 
-    /// True once the cluster follows the rule level at which the table knows [`Writes`].
-    fn knows_writes(&self) -> bool;
-
     /// Reports the state of the opens' writes to the table. False if the outcome is unknown.
     fn note_writes(&self, writes: Writes, opens: Vec<WrittenOpen>) -> BoxFuture<'_, bool>;
 }
@@ -102,19 +99,16 @@ pub struct Busy {
 
 impl Slot {
     /// The storage on which the node has last served the share. None if it never has, and for a share inside another.
-    #[doc(hidden)]
     pub fn storage(&self) -> Option<Storage> {
         self.storage.lock().clone()
     }
 
     /// The write cache of the mount on which the node has last served the share.
-    #[doc(hidden)]
     pub fn write_cache(&self) -> Option<WriteCache> {
         *self.write_cache.lock()
     }
 
     /// True if the share is served, but its file system does not answer.
-    #[doc(hidden)]
     pub fn hangs(&self) -> bool {
         let state = self.state.borrow();
         state.served.is_some() && state.hangs
@@ -123,19 +117,16 @@ impl Slot {
 
 impl Shares {
     /// Names the way to the log. Only the first call counts.
-    #[doc(hidden)]
     pub fn set_fence_orders(&self, orders: Arc<dyn FenceOrders>) {
         self.fencing.unstored.orders.get_or_init(|| orders);
     }
 
     /// Says whether the table has any file in quarantine.
-    #[doc(hidden)]
     pub fn note_quarantine(&self, has_any: bool) {
         self.fencing.has_quarantine.send_replace(has_any);
     }
 
     /// Says which mounts the leader can evict.
-    #[doc(hidden)]
     pub fn note_evictable(&self, is_evictable: impl Fn(&CephMount) -> bool) {
         let slots = self.iter().filter(|slot| matches!(slot.storage(), Some(Storage::Ceph(mount)) if is_evictable(&mount)));
         self.fencing.calls.set_evictable(slots.map(|slot| slot.config().volume).collect());
@@ -146,13 +137,11 @@ impl Shares {
     }
 
     /// Withdraws all shares on remote mounts, or lets the node open them again.
-    #[doc(hidden)]
     pub fn suspend(&self, lasts: bool) {
         self.set_suspension(|now| &mut now.by_fence, lasts);
     }
 
     /// Withdraws all shares on remote mounts while a mount lacks a connection that the node has reset.
-    #[doc(hidden)]
     pub fn suspend_for_reset(&self, lasts: bool) {
         self.set_suspension(|now| &mut now.by_reset, lasts);
     }
@@ -170,7 +159,6 @@ impl Shares {
     }
 
     /// True while a fence keeps the node from its remote mounts.
-    #[doc(hidden)]
     pub fn is_suspended(&self) -> bool {
         self.fencing.suspension.borrow().by_fence
     }
@@ -180,20 +168,17 @@ impl Shares {
     }
 
     /// True if the node has no contact with the cluster, which will soon give its files away or has done so.
-    #[doc(hidden)]
     pub fn is_cut_off(&self) -> bool {
         let lasts = |service: Arc<Service>| service.fence().borrow().allows(Instant::now() + CUT_OFF_AHEAD);
         self.running.get().is_some() && !self.service().is_some_and(lasts)
     }
 
     /// The remote volumes for which the node has any work under way.
-    #[doc(hidden)]
     pub fn volumes_at_work(&self) -> BTreeSet<VolumeId> {
         self.fencing.calls.work_before(Instant::now()).into_iter().map(|(volume, _)| volume).collect()
     }
 
     /// The start of the oldest call that is under way on one of the chosen remote volumes.
-    #[doc(hidden)]
     pub fn oldest_work(&self, is_chosen: impl Fn(VolumeId) -> bool) -> Option<Instant> {
         let all = self.fencing.calls.work_before(Instant::now());
         all.into_iter().filter(|(volume, _)| is_chosen(*volume)).map(|(_, begun)| begun).min()
@@ -201,20 +186,17 @@ impl Shares {
 
     /// True if the running node has no incarnation, or if the cluster may have given the
     /// incarnation's files to other nodes.
-    #[doc(hidden)]
     pub fn has_lost_incarnation(&self) -> bool {
         self.running.get().is_some() && self.service().is_none_or(|service| service.is_lost())
     }
 
     /// True while the node has an incarnation.
-    #[doc(hidden)]
     pub fn has_incarnation(&self) -> bool {
         self.service().is_some()
     }
 
     /// Logs the opens that the table has newly marked as damaged. `all` has every damaged open,
     /// with the volume and the path of its file.
-    #[doc(hidden)]
     pub fn note_damaged(&self, all: &[(OpenId, VolumeId, Arc<str>)]) {
         let mut damage = self.fencing.damage.lock();
         damage.keep_only(&all.iter().map(|(open, ..)| *open).collect());
@@ -225,13 +207,11 @@ impl Shares {
     }
 
     /// The number of this node's durable opens that a power cut would damage.
-    #[doc(hidden)]
     pub fn unstored_opens(&self) -> u64 {
         self.fencing.unstored.count() as u64
     }
 
     /// The number of damaged opens that the node has heard of since its start.
-    #[doc(hidden)]
     pub fn damaged_opens(&self) -> u64 {
         self.fencing.damage.lock().count
     }
@@ -253,7 +233,6 @@ impl Shares {
     /// Waits a moment for the calls of ended sessions, and of the incarnations up to `lost`. Returns those that are left. No further one begins.
     ///
     /// A change that has been under way for `overtaken_after` is reported as late when it returns.
-    #[doc(hidden)]
     #[boxed]
     pub async fn await_calls(&self, lost: Option<Incarnation>, overtaken_after: Duration) -> Busy {
         self.store_writes_of_ended_sessions().await;
@@ -279,7 +258,6 @@ impl Shares {
     }
 
     /// The number of changes that have landed late since the node's start, and the newest of them.
-    #[doc(hidden)]
     pub fn late_changes(&self) -> (u64, Vec<LateChange>) {
         self.fencing.calls.late()
     }
@@ -292,7 +270,6 @@ impl Service {
     /// The thread of a hung call keeps its folder's lock and its intent, which would block the
     /// other nodes even after the fence. A new incarnation moves both into the quarantine, which
     /// the fence ends.
-    #[doc(hidden)]
     #[boxed]
     pub async fn until_fenced_with_hung_call(&self) {
         let Fencing { calls, suspension, .. } = &self.shares.fencing;
@@ -313,7 +290,6 @@ impl Service {
     }
 
     /// True if a fence, or the node's own reset of its connections, may have failed a call to this share. Another node can then do the request.
-    #[doc(hidden)]
     pub fn is_cut_off_from(&self, share: &Share) -> bool {
         let is_suspended = self.shares.fencing.suspension.borrow().lasts();
         share.volume.mount().is_remote() && (is_suspended || share.is_withdrawn() || self.is_lost() || self.shares.is_cut_off())
@@ -321,7 +297,6 @@ impl Service {
 
     /// True if a call to this share may have failed with `ENOENT` although its file exists. An
     /// evicted `ceph-fuse` gives that error for each stat.
-    #[doc(hidden)]
     pub fn may_miss_files_of(&self, share: &Share) -> bool {
         share.volume.mount().is_of_ceph() && self.is_cut_off_from(share)
     }
@@ -349,7 +324,7 @@ impl Service {
         let fencing = &self.shares.fencing;
         fencing.unstored.sync_orphaned(&fencing.calls, |_| false);
         let now = Instant::now();
-        let (Some(orders), Some(near)) = (fencing.unstored.orders.get(), &self.near) else { return };
+        let Some(orders) = fencing.unstored.orders.get() else { return };
         let sessions: BTreeSet<_> = fencing.calls.changes_before(now).into_iter().map(|(_, session, _)| session).collect();
         if sessions.is_empty() {
             return;
@@ -357,7 +332,7 @@ impl Service {
         let of_connection = move |state: &lease::State| -> Vec<_> {
             sessions.into_iter().filter(|session| state.connection_of(*session).is_none_or(|own| own == connection)).collect()
         };
-        let own = near.read(of_connection).await.map(|(_, own)| own).unwrap_or_default();
+        let own = self.near.read(of_connection).await.map(|(_, own)| own).unwrap_or_default();
         while !self.is_lost() && fencing.calls.changes_before(now).iter().any(|(_, session, _)| own.contains(session)) {
             // The table can quarantine only the files of the opens that it knows.
             let is_known = self.table.with_custodian(|custodian, _| custodian.has_unrecorded_opens(connection)) != Some(true);

@@ -34,7 +34,6 @@ pub(super) async fn find(shares: &Shares, request: pb::FindFileRequest) -> pb::F
 impl Shares {
     /// Replaces the short names in a path of the lease table with the host's names. Returns the path
     /// unchanged if the file is gone, or if its storage does not answer in time.
-    #[doc(hidden)]
     #[boxed]
     pub async fn path_for_operators(&self, file: FileKey, in_table: &str) -> String {
         let served = self.of_volume(file.volume).filter(|slot| slot.is_working()).and_then(|slot| slot.served_now());

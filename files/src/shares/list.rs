@@ -25,7 +25,6 @@ pub trait ShareSource: Debug + Send + Sync {
 
     /// A name for the node's cluster that a restore changes, and that can be part of a file name.
     /// Without one, the node does not look for other clusters on its storage.
-    #[doc(hidden)]
     fn cluster(&self) -> Option<String> {
         None
     }
@@ -68,7 +67,7 @@ impl List {
             list.exported.extend((!config.nfs.is_empty()).then_some(config.volume));
             list.with_nfs3.extend(config.nfs3.then_some(config.volume));
             list.recycling.extend(config.recycle.as_ref().map(|_| config.volume));
-            list.have_early_answers |= config.allows_early_answers();
+            list.have_early_answers |= config.answers_early();
         }
         List { slots, ..list }
     }
@@ -160,7 +159,7 @@ impl Shares {
         self.look_up(|list| list.homes.as_ref())
     }
 
-    #[doc(hidden)]
+    /// The share whose folder is the top of this volume.
     pub fn of_volume(&self, volume: VolumeId) -> Option<Arc<Slot>> {
         self.look_up(|list| list.by_volume.get(&volume))
     }

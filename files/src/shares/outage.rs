@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use lease::{OUTAGES_SINCE, VolumeId};
+use lease::VolumeId;
 use rpc::proto::v1 as pb;
 use storage::Storage;
 use tenure_boxed::boxed;
@@ -82,7 +82,6 @@ impl Slot {
     }
 
     /// The start of the share's oldest call that is under way, for a client or for the node itself.
-    #[doc(hidden)]
     pub fn oldest_call(&self) -> Option<Instant> {
         let of_clients = self.served_now().and_then(|share| share.volume.threads().oldest_job());
         [of_clients, self.supervisor_thread.oldest_job(), self.try_threads.oldest_job()].into_iter().flatten().min()
@@ -106,7 +105,6 @@ impl Slot {
 
 impl Shares {
     /// Answers another node's `TryStorage` request. True if the try has succeeded in time.
-    #[doc(hidden)]
     #[boxed]
     pub async fn try_storage(&self, share: u64) -> bool {
         let (Some(slot), Some(running)) = (self.with_id(share).filter(|slot| slot.is_working()), self.running.get()) else {
@@ -117,13 +115,11 @@ impl Shares {
 
     /// Notes whether a daemon of Ceph answers no node. Calls for that daemon's objects then hang,
     /// while a try that uses another daemon can succeed. So a hang is not this node's fault.
-    #[doc(hidden)]
     pub fn note_ceph_daemon_away(&self, is_away: bool) {
         self.is_ceph_daemon_away.store(is_away, Ordering::Relaxed);
     }
 
     /// True while a daemon of Ceph answers no node.
-    #[doc(hidden)]
     pub fn is_ceph_daemon_away(&self) -> bool {
         self.is_ceph_daemon_away.load(Ordering::Relaxed)
     }
@@ -133,13 +129,11 @@ impl Shares {
     }
 
     /// True if this volume's storage hangs for this node, and works for another.
-    #[doc(hidden)]
     pub fn hangs_alone(&self, volume: VolumeId) -> bool {
         self.outage_of(volume).hangs_alone()
     }
 
     /// The longest time for which a share now hangs for this node alone. None if no share does.
-    #[doc(hidden)]
     pub fn longest_hang_alone(&self) -> Option<Duration> {
         let outages = self.iter().map(|slot| *slot.outage.lock()).filter(|outage| outage.hangs_alone());
         outages.filter_map(|outage| Some(outage.blamed_since(outage.hangs_since?).elapsed())).max()
@@ -178,9 +172,7 @@ impl Shares {
         let works_for = async |member: &Member| {
             let serves = member.share(share).is_some_and(|theirs| theirs.served && !theirs.hangs);
             let request = pb::TryStorageRequest { share: share.get() };
-            // A node of an older version lacks `TryStorage`, so its status has to do.
-            let is_older = running.near.rule_level() < OUTAGES_SINCE;
-            serves && (is_older || others.try_storage(&member.address, request).await.is_ok_and(|answer| answer.works))
+            serves && others.try_storage(&member.address, request).await.is_ok_and(|answer| answer.works)
         };
         let (own, elsewhere) = tokio::join!(slot.try_storage(&running.node), join_all(members.iter().map(works_for)));
         // A busy mount of CephFS is slow to write, but still answers the supervisor. The node is
@@ -196,7 +188,6 @@ impl Shares {
 
     /// How long a call to a share has hung, and a sentence for operators. The sentence says what
     /// hangs, and whether the storage works for other nodes.
-    #[doc(hidden)]
     pub fn hang_of(&self, slot: &Slot) -> Option<(Duration, String)> {
         let (waited, volume) = (slot.hangs_for(), slot.config().volume);
         if !waited.is_zero() {

@@ -45,7 +45,6 @@ impl Slot {
 impl ShareSpec {
     /// Says which permissions of its folder the share would ignore without the key `permissions`.
     /// It blocks until the deadline at most.
-    #[doc(hidden)]
     pub fn ignored_permissions(&self, deadline: Instant) -> storage::Result<Option<String>> {
         ignored(self, deadline.saturating_duration_since(Instant::now()))
     }

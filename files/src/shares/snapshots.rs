@@ -33,7 +33,6 @@ pub struct Snapshotting {
 
 /// A client that has not written back its cache in time.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LateClient {
     /// One of its files.
     pub first: CachedWrites,
@@ -54,12 +53,9 @@ impl Snapshotting {
     #[boxed]
     pub async fn write_back(&self) -> Result<Vec<LateClient>, String> {
         let (config, unavailable) = (self.share.config(), || "the node has no contact with a majority of its cluster".to_owned());
-        if self.service.may_have_lent_folders(&config) {
-            self.service.recall_folders(config.volume).await.map_err(|_| unavailable())?;
-        }
+        self.service.recall_folders(config.volume).await.map_err(|_| unavailable())?;
         let read = move |state: &lease::State| (state.cached_writes(config.volume), state.break_timeout_of(config.share));
-        let (cached, break_timeout) =
-            self.service.near.as_ref().ok_or_else(unavailable)?.read_newest(read).await.ok_or_else(unavailable)?;
+        let (cached, break_timeout) = self.service.near.read_newest(read).await.ok_or_else(unavailable)?;
         let mut clients: BTreeMap<ClientGuid, Vec<CachedWrites>> = BTreeMap::new();
         for file in cached {
             clients.entry(file.client).or_default().push(file);
@@ -136,7 +132,6 @@ impl Snapshotting {
     }
 
     /// The names of the snapshots of CephFS at the place of the last one, which is the top of a subvolume if the share lies in one.
-    #[doc(hidden)]
     #[boxed]
     pub async fn names_of_ceph(&self) -> Result<Vec<String>, String> {
         self.on_volume(Volume::ceph_snapshot_names).await
@@ -144,7 +139,6 @@ impl Snapshotting {
 
     /// Removes any snapshot of the share's folder. With `may_be_above`, the snapshot may also be
     /// one of the subvolume around the share.
-    #[doc(hidden)]
     #[boxed]
     pub async fn remove_nearest_of_ceph(&self, name: String, may_be_above: bool) -> Result<(), String> {
         self.on_volume(move |volume| volume.remove_nearest_ceph_snapshot(&name, may_be_above)).await

@@ -399,7 +399,7 @@ impl Supervisor<'_> {
         };
         folder.mount.set_caches((!folder.probes.is_empty() && relations.iter().all(is_known)).then_some(folder.caches));
         self.report(folder.state(share, &relations, self.space_at(folder, scope).await));
-        if self.cluster.is_upgraded_for_good() && !std::mem::replace(&mut self.migrated, true) {
+        if !std::mem::replace(&mut self.migrated, true) {
             // All shares have these few threads, since each needs one at the same moment.
             static MIGRATIONS: LazyLock<Threads> = LazyLock::new(|| Threads::new(LOOKS_AT_ONCE));
             let share = Arc::clone(share);

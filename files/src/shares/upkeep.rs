@@ -18,7 +18,6 @@ const BINS_EVERY: (Duration, Duration) = (Duration::from_secs(1), Duration::from
 
 impl Shares {
     /// Brings a share in line with its keys at once, after an operator has changed them. Returns its warnings.
-    #[doc(hidden)]
     #[boxed]
     pub async fn review(&self, slot: &Slot) -> Vec<String> {
         let Some(share) = slot.served_now().filter(|_| slot.is_working()) else { return Vec::new() };
@@ -66,7 +65,7 @@ impl Shares {
         let mut reviewed = tokio::time::Instant::now();
         loop {
             let share = slot.await_working().await;
-            let enforces = self.service().is_some_and(|service| service.enforces_sizes());
+            let enforces = self.service().is_some();
             let now = (Arc::downgrade(&share), enforces.then(|| share.config().size));
             let is_new = !Weak::ptr_eq(&last.0, &now.0) || last.1 != now.1;
             if is_new || self.is_check_due(&share.volume, reviewed) {
@@ -129,7 +128,6 @@ impl Slot {
     }
 
     /// True if the node serves the share from a file system on which it cannot enforce the key `size`.
-    #[doc(hidden)]
     pub fn only_shows_size(&self) -> bool {
         self.served_now().is_some_and(|share| !share.volume.mount().is_of_ceph())
     }

@@ -22,7 +22,6 @@ impl Share {
     ///
     /// # Errors
     /// [`Error::Unavailable`] while the writes are in doubt, so that the client asks again.
-    #[doc(hidden)]
     #[boxed]
     pub async fn flush_left_open(&self, caller: &mut Caller<'_>, open: OpenId) -> Result<()> {
         caller.enter(self)?;

@@ -38,10 +38,9 @@ impl TrackedOpen {
 
     async fn await_verdict(&self, service: &Service) -> Result<bool> {
         let (fencing, open) = (&service.shares.fencing, self.open.open);
-        let Some(near) = service.near.as_ref().filter(|_| fencing.unstored.active_orders().is_some()) else { return Ok(false) };
         while service.allows() {
             let (file, mut changes) = (self.open.file.clone(), fencing.has_quarantine.subscribe());
-            let read = async { near.read_newest(move |state| state.writes_of(&file, open)).await };
+            let read = async { service.near.read_newest(move |state| state.writes_of(&file, open)).await };
             let pause = match if fencing.unstored.is_leaving(open) { None } else { read.await } {
                 Some(Some(Writes::Lost)) => {
                     fencing.damage.lock().note(open, (self.open.file.volume, &self.share.config().name), &self.handle.table_path());

@@ -66,7 +66,7 @@ impl Unstored {
                 _ = ticks.tick(), if !is_idle => {
                     self.sync_orphaned(calls, |_| false);
                     let mut due: BTreeMap<VolumeId, Vec<Arc<TrackedOpen>>> = BTreeMap::new();
-                    for tracked in self.all_pending().into_iter().filter(|tracked| self.active_orders().is_some() && tracked.is_due()) {
+                    for tracked in self.all_pending().into_iter().filter(|tracked| self.orders.get().is_some() && tracked.is_due()) {
                         due.entry(tracked.open.file.volume).or_default().push(tracked);
                     }
                     for (volume, opens) in due.into_iter().filter(|(volume, _)| busy.insert(*volume)) {
@@ -106,7 +106,7 @@ impl Unstored {
     /// On a remote mount, each sync is registered in `calls`. So the file stays in quarantine until
     /// the sync has succeeded, or the table knows of its failure.
     pub(crate) fn sync_orphaned(self: &Arc<Self>, calls: &Arc<Calls>, has_ended: impl Fn(SessionId) -> bool) {
-        let is_active = self.active_orders().is_some();
+        let is_active = self.orders.get().is_some();
         for tracked in self.all_pending().into_iter().filter(|tracked| tracked.is_dropped() || has_ended(tracked.session)) {
             if !is_active {
                 self.remove(&tracked);
@@ -137,7 +137,7 @@ impl Unstored {
     /// stop in order if this returns false: the report of the damage may not have arrived.
     pub(crate) async fn store_all(&self) -> bool {
         let opens = self.all_pending();
-        if self.active_orders().is_none() || opens.is_empty() {
+        if self.orders.get().is_none() || opens.is_empty() {
             return true;
         }
         let deadline = Instant::now() + STORES_WITHIN;

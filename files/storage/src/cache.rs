@@ -198,7 +198,6 @@ impl Volume {
     }
 
     /// True if [`expire_cache`](Volume::expire_cache) still has something to free or to close.
-    #[doc(hidden)]
     pub fn has_cache_to_expire(&self) -> bool {
         !self.items().by_id.lock().is_empty() || self.has_open_journal_of_places()
     }

@@ -81,7 +81,6 @@ fn text_of(errno: i32) -> String {
 pub type Result<T> = std::result::Result<T, Error>;
 
 /// The cause of an [`Error::DiskFull`] on a file system that has room. SMB has one status for all causes, and NFS has one for each.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NoRoom {
     /// A quota is used up.

@@ -129,7 +129,7 @@ impl Handle {
         let file = Arc::new(HostFile::new(opened.fd, &volume));
         Handle {
             inode: volume.is_on_top_device(&opened.facts).then_some(opened.facts.stx_ino),
-            looked_unfinished: looks_unfinished(&opened.facts) && volume.knows_unfinished_files() && !volume.is_read_only(),
+            looked_unfinished: looks_unfinished(&opened.facts) && volume.marks_unfinished_files() && !volume.is_read_only(),
             write_access: if kind == Kind::Directory { WriteAccess::Granted } else { opened.write_access },
             has_setuid: opened.facts.stx_mode & 0o6000 != 0 && rustix::process::geteuid().is_root(),
             ..Handle::with_defaults(volume, file, id, kind, place)
@@ -272,7 +272,6 @@ impl Handle {
     }
 
     /// True if the file has the attribute READONLY. It makes no call if the node caches the file.
-    #[doc(hidden)]
     pub fn has_readonly_attribute(&self) -> Result<bool> {
         let item = self.volume.cached(self.id, self.kind);
         let attributes = match item.and_then(|item| item.facts().current_record(Cache::Kernel)).flatten() {

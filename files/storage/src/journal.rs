@@ -42,9 +42,6 @@ pub struct Journal {
     state: Mutex<State>,
 }
 
-// Programs may rely on this. A write that was interrupted leaves a torn record at most, which readers skip.
-impl std::panic::RefUnwindSafe for Journal {}
-
 #[derive(Debug, Default)]
 struct State {
     /// Files that were begun.

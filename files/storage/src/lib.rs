@@ -28,7 +28,6 @@ mod handle;
 mod journal;
 mod metadata;
 mod mount;
-#[doc(hidden)]
 pub mod mutation;
 mod names;
 pub mod samba;
@@ -40,17 +39,13 @@ mod thread_ids;
 mod threads;
 mod volume;
 
-#[doc(hidden)]
 pub use cache::budget::limit_caches;
 pub use cluster::{Cluster, ClusterLock, Term};
-#[doc(hidden)]
 pub use data::host_file::SharedFile;
 pub use data::late_errors::SyncMark;
 pub use data::streams::{STREAMS_PER_FILE_MAX, StreamInfo};
-#[doc(hidden)]
 pub use error::NoRoom;
 pub use error::{Error, Result};
-#[doc(hidden)]
 pub use handle::first_look::{FirstLook, JustOpened};
 pub use handle::{Handle, Times};
 pub use journal::{Follower, Journal, RECORD_BYTES_MAX};
@@ -58,63 +53,43 @@ pub use metadata::acl::{Acl, AclTag};
 pub use metadata::attributes::Attributes;
 pub use metadata::extra::{EXTRA_BYTES_MAX, Extra};
 pub use metadata::identity::{id_for_clients, index_number};
-#[doc(hidden)]
 pub use metadata::large_attributes::EA_BYTES_MAX;
 pub use metadata::stat::{Found, Kind, Lookup, Stat};
 pub use metadata::unix::{HostView, UnixChange, UnixRights};
 pub use mount::abilities::Abilities;
-#[doc(hidden)]
 pub use mount::claims::ClaimsVersion;
-#[doc(hidden)]
 pub use mount::claims::{Claim, Claims};
 pub use mount::declared::Declared;
 pub use mount::history::History;
-#[doc(hidden)]
 pub use mount::mount_table::MountTable;
 pub use mount::probe::{Changed, Defect, Probe};
 pub use mount::probe_turns::{ProbeTurns, TURNS};
 pub use mount::quota::Quota;
-#[doc(hidden)]
 pub use mount::storage::{CephMount, Storage};
-#[doc(hidden)]
 pub use mount::write_cache::{WriteCache, try_storage};
 pub use mount::{Cache, Caches, Mount};
-#[doc(hidden)]
 pub use names::create::NewEntry;
 pub use names::create::NewFile;
 pub use names::listing::{Entry, LISTING_NAMES_MAX, Listing};
-#[doc(hidden)]
 pub use names::name::Case;
 pub use names::name::{NAME_BYTES_MAX, Name, fold};
-#[doc(hidden)]
 pub use names::named::{Announce, ChangedFolders, Link, Named, Permit};
-#[doc(hidden)]
 pub use names::new_special::NewSpecial;
 pub use names::object::{Object, Special, SpecialKind};
 pub use names::path::{PATH_BYTES_MAX, SmbPath, StreamPart};
 pub use names::pattern::{PATTERN_CHARS_MAX, Pattern};
-#[doc(hidden)]
 pub use names::recycle::{BIN_GROUP, BinContents, ToBin, is_deletion_name, numbered};
-#[doc(hidden)]
 pub use names::rename::Relocation;
 pub use names::short_name::short_name;
-#[doc(hidden)]
 pub use names::spelling::without_private_characters;
-#[doc(hidden)]
 pub use names::unfinished::CreationState;
-#[doc(hidden)]
 pub use names::window::Window;
-#[doc(hidden)]
 pub use names::{object::FoundObject, unopened::UnopenedFile};
-#[doc(hidden)]
 pub use snapshots::NamedSnapshot;
 pub use snapshots::{Resolve, Snapshot, SnapshotFolder, is_on_ceph};
-#[doc(hidden)]
 pub use sys::storage_calls;
-#[doc(hidden)]
 pub use threads::contained::{contain_panics, is_panic_contained};
 pub use threads::inline::{InlineCall, STUCK_AFTER, worker_is_stuck};
-#[doc(hidden)]
 pub use threads::limit_common_threads;
 pub use threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
 pub use volume::{Setting, Space, Volume};

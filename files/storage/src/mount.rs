@@ -105,9 +105,6 @@ pub struct Mount {
     pub(super) shortcomings: RwLock<Shortcomings>,
 }
 
-// Programs may rely on this for the journal, which refers to the mount. Its one lock guards a value that is replaced in one step.
-impl std::panic::RefUnwindSafe for Mount {}
-
 impl Mount {
     pub(super) fn new(remote: bool, punches: bool) -> Mount {
         let mount = Mount::untried(remote);
@@ -156,7 +153,6 @@ impl Mount {
     }
 
     /// True if it is a mount of CephFS.
-    #[doc(hidden)]
     pub fn is_of_ceph(&self) -> bool {
         // Only the mounts of CephFS declare this.
         self.drops_old_pages
@@ -166,7 +162,6 @@ impl Mount {
     /// A power cut can then leave the entry as open(2) has made it.
     ///
     /// A mount of CephFS caches the permissions of a new file, but not those of a new folder.
-    #[doc(hidden)]
     pub fn caches_permissions_of(&self, kind: crate::Kind) -> bool {
         self.is_of_ceph() && kind == crate::Kind::File
     }
@@ -177,7 +172,6 @@ impl Mount {
     }
 
     /// True if this or another node reaches the share through a network or FUSE file system, and so may cache its files.
-    #[doc(hidden)]
     pub fn is_remote_for_any(&self) -> bool {
         self.is_remote() || self.remote_peer.load(Ordering::Relaxed)
     }

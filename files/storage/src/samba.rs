@@ -12,7 +12,6 @@ mod survey;
 mod walk;
 
 pub use self::export::ForSamba;
-#[doc(hidden)]
 pub use self::restore::{Backup, FileUser};
 pub use self::survey::{SURVEY_ENTRIES_MAX, Survey};
 pub use self::walk::Visited;

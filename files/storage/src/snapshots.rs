@@ -46,7 +46,6 @@ pub type Resolve<'a> = &'a dyn Fn(&Path) -> Result<PathBuf>;
 
 /// One snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct Snapshot {
     /// Its time, in seconds since 1970.
     pub seconds: i64,
@@ -122,7 +121,6 @@ impl Volume {
     }
 
     /// Says why clients get no previous versions from the folder that an operator has named, or not the newest ones.
-    #[doc(hidden)]
     pub fn snapshot_problem(&self, resolve: Resolve<'_>) -> Option<String> {
         let named = self.snapshot_state().folder.read().clone()?;
         let look = || {

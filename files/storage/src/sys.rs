@@ -50,7 +50,6 @@ fn count(call: Call) {
 }
 
 /// The number of calls that this process has made to the file systems of its shares, by kind.
-#[doc(hidden)]
 pub fn storage_calls() -> impl Iterator<Item = (&'static str, u64)> {
     LABELS.into_iter().zip(COUNTS.iter().map(|count| count.load(Ordering::Relaxed)))
 }

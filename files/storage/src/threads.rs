@@ -107,7 +107,6 @@ impl Threads {
     ///
     /// # Panics
     /// If the work does.
-    #[doc(hidden)]
     pub fn run_for<T: Send + 'static, W: FnOnce() -> T + Send + 'static>(
         &self,
         session: Option<SessionId>,
@@ -148,13 +147,11 @@ impl Threads {
     }
 
     /// When the oldest job was submitted that has not ended.
-    #[doc(hidden)]
     pub fn oldest_job(&self) -> Option<Instant> {
         self.0.lock().submitted.first_key_value().map(|(_, at)| *at)
     }
 
     /// Marks all unfinished jobs as superseded, and moves the queued ones ahead of later jobs.
-    #[doc(hidden)]
     pub fn supersede_jobs(&self) {
         let mut queue = self.0.lock();
         std::mem::take(&mut queue.generation).supersede();
@@ -168,13 +165,11 @@ impl Threads {
     ///
     /// # Errors
     /// [`Error::Unavailable`] if [`Threads::supersede_jobs`] has marked the job.
-    #[doc(hidden)]
     pub fn refuse_superseded_job() -> Result<()> {
         if Generation::current().is_superseded() { Err(Error::Unavailable) } else { Ok(()) }
     }
 
     /// True if no job is left, and no clone could bring another.
-    #[doc(hidden)]
     pub fn is_abandoned(&self) -> bool {
         Arc::strong_count(&self.0) == 1
     }

@@ -24,7 +24,6 @@ use crate::metadata::record::Records;
 use crate::metadata::unix::HostView;
 use crate::mount::{self, Mount};
 use crate::names::hidden_folder;
-use crate::names::path::PATH_BYTES_MAX;
 use crate::names::unlisted::Unlisted;
 use crate::snapshots::Snapshots;
 use crate::sys::{self, CWD, Mode, OFlags, Statx, fstatvfs, openat};
@@ -38,10 +37,6 @@ use crate::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
 /// processes may serve one directory. Cloning gives another handle to the same. All methods block; they are for a thread that may.
 #[derive(Debug, Clone)]
 pub struct Volume(Arc<Inner>);
-
-// Programs may rely on this. The locks guard only caches, which are compared with the disk before use.
-impl std::panic::UnwindSafe for Volume {}
-impl std::panic::RefUnwindSafe for Volume {}
 
 #[derive(Debug)]
 struct Inner {
@@ -203,7 +198,6 @@ impl Volume {
     }
 
     /// How often a sync or a close has reported that accepted writes may be lost.
-    #[doc(hidden)]
     pub fn failed_write_backs(&self) -> u64 {
         self.0.failed_write_backs.load(Ordering::SeqCst)
     }
@@ -218,7 +212,6 @@ impl Volume {
 
     /// True if this error of an open file says that another node has deleted the file. CephFS keeps
     /// a deleted file while it is open, so there the same error means a lost session.
-    #[doc(hidden)]
     pub fn means_deleted(&self, error: Error) -> bool {
         error == Error::NotFound && !self.mount().is_of_ceph()
     }
@@ -237,7 +230,6 @@ impl Volume {
     }
 
     /// Notes that a request uses the volume.
-    #[doc(hidden)]
     pub fn note_use(&self) {
         // A store at each request would move the cache line between the processors.
         if !self.0.was_used.load(Ordering::Relaxed) {
@@ -246,7 +238,6 @@ impl Volume {
     }
 
     /// The time since the last use. A use counts from the next call of this method on.
-    #[doc(hidden)]
     pub fn unused_for(&self) -> Duration {
         let mut used_at = self.0.used_at.lock();
         if self.0.was_used.swap(false, Ordering::Relaxed) {
@@ -260,7 +251,6 @@ impl Volume {
     }
 
     /// Names the attribute in which Samba has stored its ACLs. Only the first name counts.
-    #[doc(hidden)]
     pub fn set_acl_attribute(&self, name: Option<&str>) {
         if let Some(name) = name {
             self.0.acl_attribute.get_or_init(|| name.to_owned());
@@ -316,7 +306,6 @@ impl Volume {
     }
 
     /// The inodes of its file system that users may still take, that are free, and all. Each is 0 if the file system has no such limit.
-    #[doc(hidden)]
     pub fn inode_counts(&self) -> Result<[u64; 3]> {
         let all = fstatvfs(&self.0.root)?;
         Ok([all.f_favail, all.f_ffree, all.f_files])
@@ -329,26 +318,6 @@ impl Volume {
 
     pub(super) fn cluster(&self) -> Option<&dyn Cluster> {
         self.0.setting.cluster.as_deref()
-    }
-
-    /// See [`Cluster::is_upgraded`].
-    pub(super) fn is_upgraded(&self) -> bool {
-        self.cluster().is_none_or(Cluster::is_upgraded)
-    }
-
-    /// See [`Cluster::checks_traversal`].
-    #[doc(hidden)]
-    pub fn checks_traversal(&self) -> bool {
-        self.cluster().is_none_or(Cluster::checks_traversal)
-    }
-
-    /// See [`Cluster::serves_macs`].
-    pub fn all_nodes_serve_macs(&self) -> bool {
-        self.cluster().is_none_or(Cluster::serves_macs)
-    }
-
-    pub(super) fn path_bytes_max(&self) -> usize {
-        self.cluster().map_or(PATH_BYTES_MAX, Cluster::path_bytes_max)
     }
 
     pub(super) fn follows_symlinks(&self) -> bool {

@@ -26,6 +26,10 @@ where
 }
 
 /// Appends a structure of fixed length.
+///
+/// # Panics
+///
+/// If a check in the structure's declaration refuses the value.
 pub fn put<T>(bytes: &mut Vec<u8>, value: &T)
 where
     T: WriteEndian + for<'a> BinWrite<Args<'a> = ()>,

@@ -1,7 +1,6 @@
 //! Sets of flags that keep the bits that nobody knows.
 
 /// Declares a set of flags with its reader and its writer. Bits without a name are kept: a client may be newer than this program.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! flags {
     ($(#[$doc:meta])* $name:ident: $bits:ty { $($(#[$($flag_doc:tt)*])* $flag:ident = $value:expr;)* }) => {

@@ -1,10 +1,9 @@
 //! The terms of Windows' file systems (MS-FSA, MS-FSCC, MS-ERREF): rights, options, outcomes and kinds of change, with their bytes.
 //!
 //! The file service follows these specifications for every protocol, and SMB sends the terms as
-//! they are. So both build on this crate. Programs use it through `smb::wire`, whose paths are stable.
+//! they are. So both build on this crate. Programs use it through `smb_wire::wire`, whose paths are stable.
 
 pub mod access;
-#[doc(hidden)]
 pub mod bytes;
 pub mod change;
 pub mod create;
@@ -12,7 +11,6 @@ pub mod ea;
 pub mod finder;
 mod flags;
 pub mod list;
-#[doc(hidden)]
 pub mod reparse;
 pub mod status;
 pub mod text;

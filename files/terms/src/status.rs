@@ -34,7 +34,6 @@ macro_rules! outcomes {
         }
 
         /// Every outcome that has a name.
-        #[doc(hidden)]
         pub const NAMED: &[NtStatus] = &[$(NtStatus::$name),*];
     };
 }

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use identity::Token;
-use lease::ClientGuid;
-use smb_service::{
+use files::{
     AccessMask, Caller, CreateDisposition, Entry, Error, FileError, ListRequest, Open, Result, Service, Share, ShareAccess,
     SilentWaiter, SmbPath, Wanted, WriteAt,
 };
+use identity::Token;
+use lease::ClientGuid;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};

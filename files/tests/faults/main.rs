@@ -1,8 +1,8 @@
 //! Runs the file service of three nodes, with the real table, on storage that misbehaves. Model clients check what they see (docs/simulation.md).
 //!
 //! ```text
-//! FAULTS_SEEDS=500 cargo test -p smb-service --test faults -- --nocapture
-//! cargo test -p smb-service --features mutations --test faults -- --nocapture bug
+//! FAULTS_SEEDS=500 cargo test -p files --test faults -- --nocapture
+//! cargo test -p files --features mutations --test faults -- --nocapture bug
 //! ```
 
 mod client;

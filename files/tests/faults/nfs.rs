@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::posix::{Inode, OpenRequest};
+use files::{AccessMask, Caller, Error, Name, Open, PosixOpen, Result, Service, Share, ShareAccess, SilentWaiter, WriteAt};
 use identity::auth::{ServerNames, Users};
 use identity::{Accounts, Token};
 use lease::{ClientGuid, ConnectionId, CreateGuid, LastingOpen};
-use smb_service::posix::{Inode, OpenRequest};
-use smb_service::{AccessMask, Caller, Error, Name, Open, PosixOpen, Result, Service, Share, ShareAccess, SilentWaiter, WriteAt};
 
 use crate::PATIENCE;
 use crate::front::data_of;

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::{CONTENDED_PAUSE, Service, ShareConfig, ShareSpec, Shares};
 use identity::auth::Users;
 use lease::{ServerId, ShareId, VolumeId};
 use raft::{ClusterId, Config, Coordinator, LogConfig, Member, NodeId, Store};
 use rpc::{NearTable, PeerOptions, PeerTransport, ServeOptions};
 use rustix::process::{Signal, set_parent_process_death_signal};
 use serde::{Deserialize, Serialize};
-use smb_service::{CONTENDED_PAUSE, Service, ShareConfig, ShareSpec, Shares};
 use tenure_sdk::{Admin, ServerOptions};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::watch;
@@ -54,7 +54,7 @@ pub(crate) fn run(setup: &Setup) {
         std::fs::remove_file(&socket).ok();
         let clients = UnixListener::bind(socket).expect("the name is free");
         let serve = async {
-            near.await_first_raise().await;
+            near.await_serving_level().await;
             loop {
                 incarnation(&shares, &near, &options, &clients, &present).await;
             }
@@ -119,7 +119,7 @@ async fn incarnation(
     clients: &UnixListener,
     present: &watch::Sender<Option<Arc<Service>>>,
 ) {
-    let Ok((service, mut notices)) = Service::start(Arc::clone(shares), Some(near.clone()), options.clone(), CONTENDED_PAUSE).await
+    let Ok((service, mut notices)) = Service::start(Arc::clone(shares), near.clone(), options.clone(), CONTENDED_PAUSE).await
     else {
         return tokio::time::sleep(HEARTBEAT).await;
     };

@@ -14,7 +14,7 @@ use crate::limits::{CLIENTS_PER_CUSTODY_MAX, DURABLE_TIMEOUT_MAX};
 use crate::mutation::{FailoverMutation, FirmMutation};
 use crate::outcome::{Outcome, Rejection};
 use crate::state::{Answer, Firm, HoldId, State, folder_of};
-use crate::vocabulary::OPTION_MAY_BE_REPEATED;
+use crate::vocabulary::Features;
 
 impl State {
     /// The request after which a server could answer this open early. None if the server needs no
@@ -68,7 +68,7 @@ impl State {
         let firm = self.custody(grant.folder).and_then(|custody| custody.firm.as_ref());
         let is_named = firm.is_some_and(|firm| firm.repeat_guard.clients.contains(&grant.client));
         let takes_name = grant.open.access.0 & Access::DELETE != 0 && !grant.open.created;
-        let may_repeat = self.keeps_for_linux(grant.open.options) || grant.open.options & OPTION_MAY_BE_REPEATED != 0;
+        let may_repeat = self.keeps_for_linux(grant.open.options) || Features::of_options(grant.open.options).may_be_repeated;
         takes_name && may_repeat && self.strands_opens(server) && !is_named
     }
 

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use super::snapshot::records;
 use super::world::{TTL, World, open};
+use crate::levels::FAILOVER_SINCE;
 use crate::limits::ADDRESSES_MAX;
 use crate::{
-    AddressOffer, CATALOG_SINCE, Command, FAILOVER_SINCE, Incarnation, Loan, NoticeNumber, Rejection, Request, RequestId, Sequence,
-    ServerId, State, VALUE_BYTES_MAX,
+    AddressOffer, CATALOG_SINCE, Command, Incarnation, Loan, NoticeNumber, Rejection, Request, RequestId, Sequence, ServerId,
+    State, VALUE_BYTES_MAX,
 };
 
 fn ip(last: u8) -> IpAddr {

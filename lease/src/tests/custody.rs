@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use super::snapshot::records;
 use super::world::{World, file, leased, open};
+use crate::levels::{CUSTODY_SINCE, PROMISES_BESIDE_CUSTODY_SINCE};
 use crate::limits::{CUSTODY, OPENS_PER_CUSTODY};
 use crate::{
-    Access, ByteRange, CUSTODY_SINCE, Caching, Command, Custodian, CustodyAction, CustodyChange, CustodyCommand, EarlyOpen, Effect,
-    Folder, FolderStatus, ForeignAccess, Group, NfsClient, NfsLock, NfsOwner, NfsOwnerId, Open, OpenId, Operation, Outcome,
-    PROMISES_BESIDE_CUSTODY_SINCE, RangeLock, Rejection, Sequence, SessionId, Settings, ShareId, ShareSettings, State, Subject,
+    Access, ByteRange, Caching, Command, Custodian, CustodyAction, CustodyChange, CustodyCommand, EarlyOpen, Effect, Folder,
+    FolderStatus, ForeignAccess, Group, NfsClient, NfsLock, NfsOwner, NfsOwnerId, Open, OpenId, Operation, Outcome, RangeLock,
+    Rejection, Sequence, SessionId, Settings, ShareId, ShareSettings, State, Subject,
 };
 
 fn folder() -> Folder {

@@ -7,11 +7,11 @@ use super::intents::{answers, is_parked, rename};
 use super::lasting::{LOCK, lock, owner, reconnect};
 use super::snapshot::records;
 use super::world::{World, client, file, open};
+use crate::levels::DELEGATIONS_SINCE;
 use crate::limits::CHANGE_KEPT;
 use crate::{
-    Access, AskedChange, Command, ConnectionId, CreateGuid, DELEGATIONS_SINCE, Delegation, Effect, IntentCommand, NfsClient,
-    NfsCommand, NfsLock, NfsOwner, NfsRequest, NfsUnlock, Open, OpenId, Outcome, RangeLock, Rejection, SessionId, Settlement,
-    State,
+    Access, AskedChange, Command, ConnectionId, CreateGuid, Delegation, Effect, IntentCommand, NfsClient, NfsCommand, NfsLock,
+    NfsOwner, NfsRequest, NfsUnlock, Open, OpenId, Outcome, RangeLock, Rejection, SessionId, Settlement, State,
 };
 
 /// Longer than the table's own time for a recall.

@@ -6,9 +6,10 @@ use std::time::Duration;
 use super::intents::{answers, entry, is_parked, listing, rename};
 use super::snapshot::records;
 use super::world::{TTL, World, file};
+use crate::levels::FENCING_SINCE;
 use crate::{
-    Access, ClientGuid, Command, ConnectionId, Effect, FENCING_SINCE, FenceOrder, FencePhase, Fencing, Open, Order, Outcome,
-    Quarantine, ServerId, SessionId, State,
+    Access, ClientGuid, Command, ConnectionId, Effect, FenceOrder, FencePhase, Fencing, Open, Order, Outcome, Quarantine, ServerId,
+    SessionId, State,
 };
 
 pub(super) const LOST: ServerId = ServerId::new(1);

@@ -129,7 +129,7 @@ fn removal_by_nfs() -> Intent {
 
 #[test]
 fn a_removal_has_lost_its_race_while_another_request_has_taken_the_name() {
-    let mut world = World::under(crate::OUTAGES_SINCE);
+    let mut world = World::under(crate::levels::OUTAGES_SINCE);
     let back = NameChange::Rename(NewName::new("d\\1".into(), FOLDER, None));
     let changes = [
         (rename(1, None), Settlement::NotDone, false),
@@ -146,7 +146,9 @@ fn a_removal_has_lost_its_race_while_another_request_has_taken_the_name() {
 
 #[test]
 fn a_file_that_a_server_is_deleting_for_an_smb_client_is_not_removed_for_an_nfs_client() {
-    for (level, answer) in [(crate::OUTAGES_SINCE - 1, Ok(Outcome::Clear)), (crate::OUTAGES_SINCE, Err(Rejection::BeingDeleted))] {
+    for (level, answer) in
+        [(crate::levels::OUTAGES_SINCE - 1, Ok(Outcome::Clear)), (crate::levels::OUTAGES_SINCE, Err(Rejection::BeingDeleted))]
+    {
         let mut world = World::under(level);
         let session = world.session(1, 1, 1);
         let open = world.open_id(1, Open { access: crate::Access(crate::Access::DELETE), ..entry(session, 1) });

@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::world::{World, client, file, open};
+use crate::levels::LASTING_SINCE;
 use crate::{
-    ByteRange, Command, CreateGuid, ForeignAccess, LASTING_SINCE, LastingOpen, NfsClient, NfsLock, NfsOwner, NfsOwnerId, Open,
-    Operation, Outcome, RangeLock, Reconnect, Rejection, SessionId,
+    ByteRange, Command, CreateGuid, ForeignAccess, LastingOpen, NfsClient, NfsLock, NfsOwner, NfsOwnerId, Open, Operation, Outcome,
+    RangeLock, Reconnect, Rejection, SessionId,
 };
 
 const LEASE_TIME: Duration = Duration::from_secs(2);
@@ -68,7 +69,7 @@ fn another_server_takes_the_opens_over_and_the_lock_ends_with_the_last_one() {
 #[test]
 fn a_late_unlock_from_the_former_server_changes_nothing() {
     let unlock = Command::NfsUnlock(crate::NfsUnlock { file: file(7), owner: owner(1), range: LOCK.range });
-    for (level, is_refused) in [(LASTING_SINCE, false), (crate::MACS_SINCE, true)] {
+    for (level, is_refused) in [(LASTING_SINCE, false), (crate::levels::MACS_SINCE, true)] {
         let (mut world, first) = locked(level);
         let session = world.nfs_session(2, Some(first));
         assert!(world.outcome(2, reconnect(session, &world.lasting()[0])).is_ok());

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use super::world::{World, file, leased, open};
 use crate::levels::ABANDONED_OPENS_SINCE;
+use crate::levels::UNIX_FILES_SINCE;
 use crate::limits::RECONNECT_AWAITED;
 use crate::{
     ByteRange, Caching, Command, ConnectionId, DurableRequest, Lock, OPTION_POSIX, Open, OpenId, Operation, Outcome, RangeLock,
-    Rejection, SessionId, UNIX_FILES_SINCE,
+    Rejection, SessionId,
 };
 
 fn opened(world: &mut World, open: Open) -> OpenId {

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::world::{World, client, file, leased, open};
-use crate::{Caching, Command, CreateGuid, DurableRequest, MACS_SINCE, Open, OpenId, Operation, Outcome, Rejection, SessionId};
+use crate::levels::MACS_SINCE;
+use crate::{Caching, Command, CreateGuid, DurableRequest, Open, OpenId, Operation, Outcome, Rejection, SessionId};
 
 fn opened(world: &mut World, open: Open) -> (OpenId, Option<Duration>) {
     let Ok(Outcome::Opened { open, durable, .. }) = world.outcome(1, Command::Open(open)) else { panic!("no open") };

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::intents::entry;
 use super::world::{World, file};
-use crate::{Command, CreateGuid, Disposition, DurableRequest, Open, Operation, Outcome, REQUEST_KEYS_SINCE, SessionId};
+use crate::levels::REQUEST_KEYS_SINCE;
+use crate::{Command, CreateGuid, Disposition, DurableRequest, Open, Operation, Outcome, SessionId};
 
 const GUID: CreateGuid = CreateGuid::from_u128(5);
 

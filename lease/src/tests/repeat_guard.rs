@@ -5,9 +5,10 @@ use std::sync::Arc;
 use super::intents::{entry, rename};
 use super::repeats::of_smb;
 use super::world::{World, client, file};
+use crate::levels::REQUEST_KEYS_SINCE;
 use crate::{
-    Access, Action, Borrower, Command, EarlierTry, FailoverCommand, Folder, OPTION_MAY_BE_ABANDONED, Open, REQUEST_KEYS_SINCE,
-    RepeatCommand, ServerId, SessionId, Settlement,
+    Access, Action, Borrower, Command, EarlierTry, FailoverCommand, Folder, OPTION_MAY_BE_ABANDONED, Open, RepeatCommand, ServerId,
+    SessionId, Settlement,
 };
 
 fn folder() -> Folder {

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use super::intents::{answers, entry, is_parked, rename};
 use super::snapshot::records;
 use super::world::{World, client, file};
+use crate::levels::REQUEST_KEYS_SINCE;
 use crate::{
-    Access, Command, EarlierTry, FileId, Intent, IntentCommand, NameChange, Open, Outcome, PlannedSpecial, REQUEST_KEYS_SINCE,
-    Rejection, RepeatCommand, RequestKey, SessionId, Settlement, State,
+    Access, Command, EarlierTry, FileId, Intent, IntentCommand, NameChange, Open, Outcome, PlannedSpecial, Rejection,
+    RepeatCommand, RequestKey, SessionId, Settlement, State,
 };
 
 const OF_NFS: RequestKey = RequestKey { client: crate::ClientGuid::from_u128(1), hash: 7, slot: 1, session: None };

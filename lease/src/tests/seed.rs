@@ -2,7 +2,8 @@
 
 use super::snapshot::records;
 use super::world::{TTL, World};
-use crate::{Command, Entry, Incarnation, LogTime, NoticeNumber, Request, RequestId, SEED_SINCE, Sequence, State};
+use crate::levels::SEED_SINCE;
+use crate::{Command, Entry, Incarnation, LogTime, NoticeNumber, Request, RequestId, Sequence, State};
 
 fn start(state: &mut State, server: u64, incarnation: u64) {
     let id = RequestId { incarnation: Incarnation::new(incarnation), ..World::id(server, 1) };

@@ -5,11 +5,11 @@ use std::time::Duration;
 use super::intents::answers;
 use super::snapshot::records;
 use super::world::{World, client, file, leased, open};
+use crate::levels::STRANDED_OPENS_SINCE;
 use crate::limits::{LOST_OPENS_KEPT, RECONNECT_AWAITED};
 use crate::{
     Action, ByteRange, Caching, Command, ConnectionId, DurableRequest, Effect, FailoverCommand, Lock, OPTION_MAY_BE_ABANDONED,
-    OldHandle, Open, OpenId, Operation, Outcome, RangeLock, Reconnect, Rejection, STRANDED_OPENS_SINCE, SessionId, Share, ShareId,
-    State, Unlock,
+    OldHandle, Open, OpenId, Operation, Outcome, RangeLock, Reconnect, Rejection, SessionId, Share, ShareId, State, Unlock,
 };
 
 const RANGE: ByteRange = ByteRange::new(0, 8);

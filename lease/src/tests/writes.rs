@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use super::fencing::{LOST, declaration};
 use super::world::{TTL, World, file, leased};
+use crate::levels::OUTAGES_SINCE;
 use crate::levels::WRITES_STAY_TRACKED_SINCE;
 use crate::{
-    Caching, CatalogChange, CatalogShares, Command, ConnectionId, CreateGuid, DurableRequest, FenceOrder, OUTAGES_SINCE, Open,
-    OpenId, SessionId, Settings, ShareId, ShareSettings, VolumeId, Writes, WrittenOpen,
+    Caching, CatalogChange, CatalogShares, Command, ConnectionId, CreateGuid, DurableRequest, FenceOrder, Open, OpenId, SessionId,
+    Settings, ShareId, ShareSettings, VolumeId, Writes, WrittenOpen,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(60);

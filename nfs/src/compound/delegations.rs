@@ -41,11 +41,9 @@ impl Compound {
         let is_wanted = want < WANT_NONE && (want != WANT_READ || kind == Delegation::Read) && open.deny == 0;
         // Most new files are written once, so the return of a delegation would cost more than it saves.
         let is_useful = open.claim == Claim::Plain && (want != 0 || !open.create.as_ref().is_some_and(|how| how.guarded));
-        let is_allowed = config.nfs_delegations
-            && !self.is_at_version()
-            && !self.life.service.has_expiring_custody(&config)
-            && !self.life.contexts.has_ending_ticket(session.client.address());
-        if !(is_wanted && is_useful && is_allowed && self.life.service.has_delegations() && session.back.is_up()) {
+        let is_allowed =
+            config.nfs_delegations && !self.is_at_version() && !self.life.contexts.has_ending_ticket(session.client.address());
+        if !(is_wanted && is_useful && is_allowed && session.back.is_up()) {
             return None;
         }
         let mut states = session.client.states.lock();

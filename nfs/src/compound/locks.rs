@@ -68,7 +68,7 @@ impl Compound {
 
     /// True if the server tells this client when a lock is free.
     pub(super) fn calls_back_for_locks(&self) -> bool {
-        self.life.service.has_delegations() && self.session.as_ref().is_some_and(|(session, _)| session.back.was_bound())
+        self.session.as_ref().is_some_and(|(session, _)| session.back.was_bound())
     }
 
     /// Gives an owner the lock that the node has reserved for it, or else one that is free.

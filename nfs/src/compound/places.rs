@@ -289,7 +289,7 @@ impl Compound {
             self.current()?.inode = None;
             source = Source::new(handle, Box::pin(self.attributes(caller, share)).await?, lease_time);
         }
-        source.offers_umask = self.minor_version > 1 && self.life.service.takes_umasks();
+        source.offers_umask = self.minor_version > 1;
         if wanted & (SPACE | INODES | ACL) == 0 && source.file.file_type == FileType::File {
             return Ok(source);
         }

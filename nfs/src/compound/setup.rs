@@ -94,10 +94,6 @@ impl Compound {
     async fn exchange_id(&mut self, verifier: u64, name: &[u8], flags: u32, protection: Option<StateProtection>) -> Result<()> {
         Status::INVAL.when(protection.is_some() && !self.meets_level(NfsSecurity::Krb5i))?;
         Status::INVAL.when(flags & !ASKED_FLAGS != 0)?;
-        if !self.life.service.has_lasting_opens() {
-            tracing::warn!(client = %self.peer.client, "an NFS client has to wait until the cluster follows rule level {}", lease::LASTING_SINCE);
-            return Err(Status::DELAY);
-        }
         let (id, principal) =
             (ClientId::new(self.credential.proof().namespace(), name, self.peer.server, verifier), self.principal());
         for client in self.namesakes(id).iter().filter(|client| client.has_verifier(verifier, id)) {

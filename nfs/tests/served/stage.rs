@@ -13,9 +13,9 @@ use lease::{ServerId, ShareId, VolumeId};
 use nfs::NfsServer;
 use pool::Pool;
 use raft::{ClusterId, Coordinator, Member, NodeId, Store};
-use rpc::client::ServerOptions;
 use rpc::{NearTable, PeerOptions, PeerTransport, Ready, ServeOptions};
 use tempfile::TempDir;
+use tenure_sdk::ServerOptions;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -88,7 +88,7 @@ async fn start_table() -> (NearTable, String) {
     tokio::spawn(async move { serving.await.expect("the node serves") });
     coordinator.form([(node, Member { address: address.clone() })].into()).await.expect("a cluster of one is formed");
     let table = NearTable::new(coordinator);
-    table.await_first_raise().await;
+    table.await_serving_level().await;
     (table, address)
 }
 
@@ -146,7 +146,7 @@ impl Stage {
         shares.replace(self.shares.clone());
         shares.serve_alone().expect("the folders can be served");
         let options = ServerOptions { ttl: PATIENCE, ..ServerOptions::new(id, [self.endpoint.clone()]) };
-        let started = Service::start(shares, Some(self.table.clone()), options, CONTENDED_PAUSE).await;
+        let started = Service::start(shares, self.table.clone(), options, CONTENDED_PAUSE).await;
         let (service, mut notices) = started.expect("the file service registers");
         let (present, service) = watch::channel(Some(service));
         // The file service passes recalls on while somebody receives its notices.

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use identity::Sid;
+use identity::auth::{Directory, DirectoryUser, sid_of_user};
+use identity::domain::{Domain, Query};
+use identity::unix::UnixId;
 use lease::{Catalog, case};
-use smb::Sid;
-use smb::auth::{Directory, DirectoryUser, sid_of_user};
-use smb::domain::{Domain, Query};
-use smb::unix::UnixId;
 
 use super::draft::Records;
 use super::edit::{How, changed_list};
@@ -130,7 +130,6 @@ impl Draft {
 
     /// Warns of accounts that this change gives the uid or gid of another. Unix allows that, and
     /// sites use it for a second logon of one person.
-    #[doc(hidden)]
     pub fn shared_id_warnings(&self) -> Vec<String> {
         let warning = |(before, after): (Option<Record>, Option<&Record>)| {
             let account = after?;
@@ -255,9 +254,9 @@ impl Directory for Accounts {
         Some(DirectoryUser::new(user.name.clone(), from_hex(user.text("password_hash")?)?, user.parsed("sid")?, groups))
     }
 
-    fn identity(&self, name: &str) -> Option<smb::Token> {
+    fn identity(&self, name: &str) -> Option<identity::Token> {
         let user = Record::find(&self.catalog, Kind::User, name)?;
-        Some(smb::Token::of_user(user.parsed("sid")?, &group_sids(&self.catalog, &user)))
+        Some(identity::Token::of_user(user.parsed("sid")?, &group_sids(&self.catalog, &user)))
     }
 
     fn account(&self, query: &Query) -> Option<(String, Sid, bool)> {

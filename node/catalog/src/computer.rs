@@ -1,7 +1,7 @@
 //! The computer account as a record. It is no key of the domain, because only the cluster may change it: an old export must not bring an old password back.
 
+use identity::domain::{Account, DomainConfig, Keytab, NewPassword, Secret};
 use lease::Catalog;
-use smb::domain::{Account, DomainConfig, Keytab, NewPassword, Secret};
 
 use super::{Draft, Kind, Record, Refusal, from_hex, hex};
 

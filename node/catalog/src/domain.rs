@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use identity::Sid;
+use identity::domain::{Keytab, SidMap, sid_pairs};
 use lease::Catalog;
-use smb::Sid;
-use smb::domain::{Keytab, SidMap, sid_pairs};
 
 use super::accounts::ADMINISTRATORS;
 use super::computer::{account, staged_account};
@@ -63,13 +63,6 @@ impl Draft {
         domain.set_list("resolved", pairs);
         self.put(domain);
         Ok(())
-    }
-
-    /// A part of the change that nodes before [`lease::MEMBERSHIP_SINCE`] would ignore.
-    pub fn needs_membership(&self) -> Option<String> {
-        let has = |key: &&str| self.written(Kind::Domain).any(|domain| domain.text(key).is_some());
-        let key = ["administrators", "sid_map", "password_every"].into_iter().find(has).map(|key| format!("the key {key}"));
-        key.or_else(|| self.written(Kind::Idmap).next().map(|_| "an id map".to_owned()))
     }
 }
 

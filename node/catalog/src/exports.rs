@@ -1,7 +1,7 @@
 //! The items of a share's key `nfs`: networks, each with the options that `/etc/exports` has.
 
+use files::{ExportOptions, UnknownOption};
 use ipnet::IpNet;
-use smb::{ExportOptions, UnknownOption};
 
 use super::{network, printable};
 

@@ -4,10 +4,10 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
+use identity::Sid;
+use identity::domain::idmap::{Backend, FixedId, IdMap, Scheme, Slot};
+use identity::unix::{NOBODY, UnixId};
 use lease::Catalog;
-use smb::Sid;
-use smb::domain::idmap::{Backend, FixedId, IdMap, Scheme, Slot};
-use smb::unix::{NOBODY, UnixId};
 
 use super::accounts::unix_id;
 use super::{Draft, Kind, Record, Refusal, quoted};

@@ -4,20 +4,13 @@
 use std::fmt;
 use std::ops::Deref;
 
-use lease::{
-    DISABLED_USERS_SINCE, MACS_SINCE, NFS_KERBEROS_SINCE, NFS_SNAPSHOTS_KEY_SINCE, NFS3_SINCE, QUOTAS_SINCE, RETENTION_GRACE_SINCE,
-    UNIX_FILES_SINCE,
-};
-
-use super::{GUARDS_SINCE, HELP_DESK_SINCE, Type};
+use super::Type;
 
 /// A key of a record. It derefs to its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Key {
     pub name: &'static str,
     pub of_type: Type,
-    /// Nodes below this rule level would ignore the key.
-    pub(super) since: u32,
 }
 
 /// A key that is true or false.
@@ -25,8 +18,8 @@ pub struct Key {
 pub struct Flag(Key);
 
 impl Key {
-    const fn new(name: &'static str, of_type: Type, since: u32) -> Key {
-        Key { name, of_type, since }
+    const fn new(name: &'static str, of_type: Type) -> Key {
+        Key { name, of_type }
     }
 
     const fn key(&self) -> &Key {
@@ -35,13 +28,13 @@ impl Key {
 }
 
 impl Flag {
-    const fn new(name: &'static str, default: bool, since: u32) -> Flag {
-        Flag(Key::new(name, Type::Flag(default), since))
+    const fn new(name: &'static str, default: bool) -> Flag {
+        Flag(Key::new(name, Type::Flag(default)))
     }
 
     /// An item of [`Kind::keys`](crate::Kind::keys), if it is a flag.
     pub fn of(name: &'static str, of_type: Type) -> Option<Flag> {
-        matches!(of_type, Type::Flag(_)).then(|| Flag(Key::new(name, of_type, 0)))
+        matches!(of_type, Type::Flag(_)).then(|| Flag(Key::new(name, of_type)))
     }
 
     pub(super) const fn key(&self) -> &Key {
@@ -78,9 +71,8 @@ impl fmt::Display for Key {
 
 /// Declares each key with its type or its default, in the order in which operators see them.
 macro_rules! share_keys {
-    ($($constant:ident: $kind:ident($name:literal, $value:expr) $(since $level:ident)?;)*) => {
-        $(pub const $constant: &$kind = &$kind::new($name, $value, 0 $(+ $level)?);)*
-        pub(super) const ALL: &[&Key] = &[$($constant.key()),*];
+    ($($constant:ident: $kind:ident($name:literal, $value:expr);)*) => {
+        $(pub const $constant: &$kind = &$kind::new($name, $value);)*
         pub(super) const OF_SHARE: &[(&str, Type)] = &[$(($name, $constant.key().of_type)),*];
     };
 }
@@ -96,20 +88,20 @@ share_keys! {
     WRITE: Key("write", Type::Names);
     DENY_WRITE: Key("deny_write", Type::Names);
     HOSTS: Key("hosts", Type::Networks);
-    SMB: Flag("smb", true) since NFS3_SINCE;
+    SMB: Flag("smb", true);
     NFS: Key("nfs", Type::Exports);
-    NFS3: Flag("nfs3", false) since NFS3_SINCE;
-    NFS_PATH: Key("nfs_path", Type::Paths) since NFS3_SINCE;
-    NFS_SECURITY: Key("nfs_security", Type::Choice(&["sys", "krb5", "krb5i", "krb5p"])) since NFS_KERBEROS_SINCE;
+    NFS3: Flag("nfs3", false);
+    NFS_PATH: Key("nfs_path", Type::Paths);
+    NFS_SECURITY: Key("nfs_security", Type::Choice(&["sys", "krb5", "krb5i", "krb5p"]));
     NFS_ROOT_SQUASH: Flag("nfs_root_squash", true);
     NFS_DELEGATIONS: Flag("nfs_delegations", true);
-    NFS_SNAPSHOTS: Flag("nfs_snapshots", true) since NFS_SNAPSHOTS_KEY_SINCE;
+    NFS_SNAPSHOTS: Flag("nfs_snapshots", true);
     PERMISSIONS: Key("permissions", Type::Choice(&["unix", "windows"]));
     ADMINS: Key("admins", Type::Names);
     FORCE_USER: Key("force_user", Type::Text);
     FORCE_GROUP: Key("force_group", Type::Text);
-    GUEST_ONLY: Flag("guest_only", false) since QUOTAS_SINCE;
-    ACL_ATTRIBUTE: Key("acl_attribute", Type::Attribute) since QUOTAS_SINCE;
+    GUEST_ONLY: Flag("guest_only", false);
+    ACL_ATTRIBUTE: Key("acl_attribute", Type::Attribute);
     CREATE_MASK: Key("create_mask", Type::Mode);
     DIRECTORY_MASK: Key("directory_mask", Type::Mode);
     FORCE_CREATE_MODE: Key("force_create_mode", Type::Mode);
@@ -119,34 +111,34 @@ share_keys! {
     LISTS_ONLY: Flag("lists_only", false);
     SHOW_DOT_FILES: Flag("show_dot_files", false);
     HOMES: Key("homes", Type::Choice(&["own", "all"]));
-    MAKE_FOLDERS: Flag("make_folders", false) since QUOTAS_SINCE;
-    RECYCLE: Key("recycle", Type::Age) since QUOTAS_SINCE;
+    MAKE_FOLDERS: Flag("make_folders", false);
+    RECYCLE: Key("recycle", Type::Age);
     RECYCLE_EXCEPT: Key("recycle_except", Type::Patterns);
     HIDE_UNREADABLE: Flag("hide_unreadable", false);
     VETO: Key("veto", Type::Patterns);
     DELETE_VETOED: Flag("delete_vetoed", false);
     SAMBA_FORMATS: Key("samba_formats", Type::Choices(&["fork_file", "netatalk", "native_names"]));
-    SNAPSHOTS: Key("snapshots", Type::Text) since MACS_SINCE;
-    SNAPSHOT_EVERY: Key("snapshot_every", Type::Interval) since MACS_SINCE;
-    SNAPSHOT_KEEP: Key("snapshot_keep", Type::Count) since MACS_SINCE;
-    RETENTION_GRACE: Key("retention_grace", Type::Interval) since RETENTION_GRACE_SINCE;
-    SIZE: Key("size", Type::Capacity) since MACS_SINCE;
-    MAX_IOPS: Key("max_iops", Type::Id) since GUARDS_SINCE;
-    MAX_BANDWIDTH: Key("max_bandwidth", Type::Capacity) since GUARDS_SINCE;
-    TIME_MACHINE: Flag("time_machine", false) since MACS_SINCE;
-    MAC_MODES: Flag("mac_modes", false) since MACS_SINCE;
-    MAC_STREAMS: Flag("mac_streams", true) since MACS_SINCE;
+    SNAPSHOTS: Key("snapshots", Type::Text);
+    SNAPSHOT_EVERY: Key("snapshot_every", Type::Interval);
+    SNAPSHOT_KEEP: Key("snapshot_keep", Type::Count);
+    RETENTION_GRACE: Key("retention_grace", Type::Interval);
+    SIZE: Key("size", Type::Capacity);
+    MAX_IOPS: Key("max_iops", Type::Id);
+    MAX_BANDWIDTH: Key("max_bandwidth", Type::Capacity);
+    TIME_MACHINE: Flag("time_machine", false);
+    MAC_MODES: Flag("mac_modes", false);
+    MAC_STREAMS: Flag("mac_streams", true);
     ANONYMOUS: Flag("anonymous", false);
     READ_ONLY: Flag("read_only", false);
     ENCRYPT: Flag("encrypt", false);
-    PREFER_ENCRYPTION: Flag("prefer_encryption", false) since QUOTAS_SINCE;
+    PREFER_ENCRYPTION: Flag("prefer_encryption", false);
     AUDIT: Flag("audit", false);
     FOLLOW_SYMLINKS: Flag("follow_symlinks", false);
     // A new share gets `true`, so a record keeps this flag even if it is `false`.
-    UNIX_FILES: Flag("unix_files", false) since UNIX_FILES_SINCE;
+    UNIX_FILES: Flag("unix_files", false);
     HIDE_IF_DENIED: Flag("hide_if_denied", false);
     // A record keeps this flag even if it is `true`. Without the key it is off on a continuously
-    // available share, and below rule level 22.
+    // available share.
     EARLY_ANSWERS: Flag("early_answers", true);
     CONTINUOUSLY_AVAILABLE: Flag("continuously_available", false);
     SCALE_OUT: Flag("scale_out", false);
@@ -166,24 +158,24 @@ pub(super) fn is_kept_at_default(name: &str) -> bool {
 }
 
 /// A user with this flag cannot log on, and keeps the password, the SID and the groups.
-pub const DISABLED: &Flag = &Flag::new("disabled", false, DISABLED_USERS_SINCE);
+pub const DISABLED: &Flag = &Flag::new("disabled", false);
 /// Of an address: a node first asks whether another machine has it.
-pub const PROBE: &Flag = &Flag::new("probe", true, 0);
+pub const PROBE: &Flag = &Flag::new("probe", true);
 /// Of the server.
-pub const UNKNOWN_USERS_AS_GUESTS: &Flag = &Flag::new("unknown_users_as_guests", false, 0);
+pub const UNKNOWN_USERS_AS_GUESTS: &Flag = &Flag::new("unknown_users_as_guests", false);
 /// Of the server: these users and groups may read the pages in the browser.
-pub const VIEWERS: &Key = &Key::new("viewers", Type::Names, HELP_DESK_SINCE);
+pub const VIEWERS: &Key = &Key::new("viewers", Type::Names);
 /// Of the domain.
-pub const WINBIND: &Flag = &Flag::new("winbind", false, 0);
+pub const WINBIND: &Flag = &Flag::new("winbind", false);
 /// Of the domain.
-pub const NTLM: &Flag = &Flag::new("ntlm", true, 0);
+pub const NTLM: &Flag = &Flag::new("ntlm", true);
 /// Of a share of an older version, whose path means `%U` and `%D` literally.
-pub const LITERAL_PATH: &Flag = &Flag::new("literal_path", false, 0);
+pub const LITERAL_PATH: &Flag = &Flag::new("literal_path", false);
 /// Of the cluster: the nodes' files no longer count.
-pub const FILES_IMPORTED: &Flag = &Flag::new("files_imported", false, 0);
+pub const FILES_IMPORTED: &Flag = &Flag::new("files_imported", false);
 /// Of the authority: its rotation goes past the first step.
-pub const PROCEEDS: &Flag = &Flag::new("proceeds", false, 0);
+pub const PROCEEDS: &Flag = &Flag::new("proceeds", false);
 /// Of a logon in a browser: its user has logged on as a viewer.
-pub const IS_VIEWER: &Flag = &Flag::new("is_viewer", false, 0);
+pub const IS_VIEWER: &Flag = &Flag::new("is_viewer", false);
 /// Of a newcomer: the leader has made it a member.
-pub const ADDED: &Flag = &Flag::new("added", false, 0);
+pub const ADDED: &Flag = &Flag::new("added", false);

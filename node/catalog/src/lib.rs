@@ -2,7 +2,11 @@
 //!
 //! The lease table stores them as bytes ([`lease::Catalog`]). The daemon (`node/daemon/src/catalog`) makes changes through the log, and follows them.
 //! Only the program `tenure` uses this crate, so it has no stable API.
-#![doc(hidden)]
+#![expect(
+    missing_docs,
+    clippy::missing_panics_doc,
+    reason = "only Tenure uses this crate, so a name that says it all needs no comment"
+)]
 
 mod accounts;
 pub mod authority;
@@ -37,7 +41,7 @@ mod units;
 mod vacated;
 mod values;
 
-pub use self::shares::{address_of, needed_level, overlap, server_rules, share_spec};
+pub use self::shares::{address_of, overlap, server_rules, share_spec};
 pub use accounts::{ADMINISTRATORS, Accounts, user_record};
 pub use computer::{account, account_in, account_record, staged_account};
 pub use difference::{ChangedValues, changed_values, differences};
@@ -56,12 +60,6 @@ pub use suggestion::nearest;
 pub use text::{invisible_character, printable, quoted};
 pub use units::{Capacity, NotAValue, Period, Size, truth};
 pub use values::{dialect, from_hex, hex, network};
-
-/// Nodes that know this rule level heed revoked certificates and rate limits.
-pub const GUARDS_SINCE: u32 = lease::FENCING_SINCE;
-
-/// Nodes that know this rule level have the calls of `help_desk.proto`, and admit viewers.
-pub const HELP_DESK_SINCE: u32 = lease::NFS3_SINCE;
 
 /// Why a change was refused, as a sentence for operators. It never has a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

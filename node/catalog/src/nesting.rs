@@ -4,9 +4,9 @@
 
 use std::path::{Path, PathBuf};
 
+use files::ShareSpec;
 use lease::ShareId;
-use smb::ShareSpec;
-use smb::files::Name;
+use storage::Name;
 
 use super::key::{self, Key};
 use super::{Draft, Kind, Record, Refusal};
@@ -71,8 +71,7 @@ impl Draft {
 }
 
 fn check_inside(share: &Record, below: &Path, outer: &Record) -> Result<(), Refusal> {
-    // Below rule level 22, all shares of a volume have to agree on early answers. Only an explicit
-    // `true` switches them on there.
+    // An explicit `true` gives Linux early answers too, so the shares of a volume have to agree on it.
     let early_conflict = (share.demands_early_answers() != outer.demands_early_answers()).then_some(key::EARLY_ANSWERS.key());
     if let Some(key) = OF_VOLUME.into_iter().find(|key| share.list(key) != outer.list(key)).or(early_conflict) {
         return Err(Refusal::Conflict(format!("{share} lies in the folder of {outer}, so both need the same {key}")));

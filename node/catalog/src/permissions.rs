@@ -1,8 +1,9 @@
 //! The keys of a share that decide on permissions, on hidden files and on recycle bins.
 
+use files::{Homes, Permissions, Recycling, ShareSpec};
+use identity::Token;
 use lease::Catalog;
-use smb::files::Pattern;
-use smb::{Homes, Permissions, Recycling, ShareSpec, Token};
+use storage::Pattern;
 
 use super::accounts::{group_sids, unix_id};
 use super::key::{self, Key};

@@ -145,11 +145,6 @@ impl Draft {
             }
         }
     }
-
-    /// True if the change writes a share whose former retention may still count.
-    pub fn has_grace(&self) -> bool {
-        self.written(Kind::Share).any(|share| Retained::Bins.has_grace(share) || Retained::Snapshots.has_grace(share))
-    }
 }
 
 /// The former age of a share's bins, and the time until which it counts.

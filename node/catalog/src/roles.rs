@@ -1,7 +1,7 @@
 //! The two roles of the pages in the browser: administrators and viewers.
 
+use identity::Sid;
 use lease::Catalog;
-use smb::Sid;
 
 use super::accounts::{ADMINISTRATORS, group_sids};
 use super::shares::listed_sid;

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use files::{ServerRules, ShareConfig, ShareSpec};
+use identity::Sid;
 use lease::{Catalog, ShareId, ShareSettings, VolumeId, case};
-use smb::pool::PoolAddress;
-use smb::{DIALECT_NAMES, ServerRules, ShareConfig, ShareSpec, Sid};
+use pool::PoolAddress;
+use smb::DIALECT_NAMES;
 
 use super::draft::Records;
 use super::key::{self, Key};
@@ -117,7 +119,6 @@ impl Draft {
 
     /// Switches `unix_files` on for each new share that does not name the key. A share that comes
     /// with an id has been served before, and stays as it was.
-    #[doc(hidden)]
     pub fn default_to_unix_files(&mut self) {
         let is_new = |share: &&Record| share.text(key::ID).is_none() && share.text(key::PATH).is_some();
         let unset = self.written(Kind::Share).filter(is_new).filter(|share| share.text(key::UNIX_FILES).is_none());
@@ -173,21 +174,6 @@ impl Draft {
         self.nest_shares()?;
         self.check_snapshots()
     }
-}
-
-/// A key of a record that nodes below a rule level would ignore, with that level.
-pub fn needed_level(record: &Record) -> Option<(&'static str, u32)> {
-    let keys = key::ALL.iter().copied().chain([key::DISABLED.key(), key::VIEWERS]);
-    let of_keys = keys.filter(|key| key.since > 0 && record.text(key).is_some()).map(|key| (key.name, key.since));
-    let has_lists =
-        record.text(key::NFS).is_some() && [key::ALLOW, key::READ, key::DENY].iter().any(|key| record.text(key).is_some());
-    let has_options = record.list(key::NFS).iter().any(|item| exports::network_of(item) != item);
-    let of_nfs = [("nfs beside allow, read or deny", has_lists), ("nfs with options", has_options)];
-    let of_nfs = of_nfs.into_iter().filter_map(|(what, is_used)| is_used.then_some((what, lease::EXPORT_RULES_SINCE)));
-    let has_port_rule =
-        record.list(key::NFS).iter().filter_map(|item| exports::parse(item)).any(|(_, options)| options.has_port_rule());
-    let of_ports = has_port_rule.then_some(("nfs with secure or insecure", lease::NFS3_SINCE));
-    of_keys.chain(of_nfs).chain(of_ports).max_by_key(|(_, level)| *level)
 }
 
 fn check_nfs_paths(shares: &[Record]) -> Result<(), Refusal> {

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use smb::ShareSpec;
-use smb::files::SnapshotFolder;
+use files::ShareSpec;
+use storage::SnapshotFolder;
 
 use super::key::{self, Key};
 use super::{Capacity, Draft, Kind, Period, Record, Refusal, folder_of, quoted};

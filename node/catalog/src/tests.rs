@@ -4,12 +4,12 @@ mod changes;
 
 use std::collections::BTreeMap;
 
+use identity::auth::{Directory as _, Users};
 use lease::{CATALOG_SINCE, Command, Entry, LogTime, State};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rpc::proto::v1 as pb;
-use smb::auth::{Directory as _, Users};
 
 use super::history::Author;
 use super::plan::Plan;
@@ -270,7 +270,7 @@ fn a_user_gets_the_sid_that_a_file_would_give() {
     let table = Table::after(&["user add Jörg password=x"]);
     let of_file = Users::parse("jörg:878d8014606cda29677a44efa1353fc7").unwrap().with_hashes().remove(0).sid;
     let accounts = Accounts::new(table.state.catalog().clone(), None);
-    assert_eq!(accounts.account(&smb::domain::Query::Sid(of_file.clone())), Some(("Jörg".to_owned(), of_file, false)));
+    assert_eq!(accounts.account(&identity::domain::Query::Sid(of_file.clone())), Some(("Jörg".to_owned(), of_file, false)));
 }
 
 #[test]
@@ -336,8 +336,6 @@ fn an_exported_network_takes_the_options_of_etc_exports() {
     table.run("share set a nfs-=10.0.0.5 nfs+=10.0.0.0/8(anonuid=7,all_squash)").unwrap();
     assert_eq!(table.list(Kind::Share, "a", "nfs"), ["fd00::/8", "10.0.0.0/8(all_squash,anonuid=7)"]);
     assert_eq!(table.apply(&table.export(false)), Ok(0));
-    let share = Record::find(table.state.catalog(), Kind::Share, "a").unwrap();
-    assert_eq!(super::needed_level(&share), Some(("nfs with options", lease::EXPORT_RULES_SINCE)));
     for wrong in ["10.0.0.0/8(ro", "(ro)", "10.0.0.0/8,10.0.0.0/8(ro)"] {
         assert!(table.run(&format!("share set a nfs={wrong}")).unwrap_err().contains("(ro,no_root_squash)"), "{wrong}");
     }
@@ -350,8 +348,6 @@ fn an_exported_network_takes_the_options_of_etc_exports() {
         table.list(Kind::Share, "a", "nfs"),
         ["0.0.0.0/0(anonuid=4294967294,insecure)", "::/0(anonuid=4294967294,insecure)"]
     );
-    let share = Record::find(table.state.catalog(), Kind::Share, "a").unwrap();
-    assert_eq!(super::needed_level(&share), Some(("nfs with secure or insecure", lease::NFS3_SINCE)));
 }
 
 #[test]
@@ -361,8 +357,6 @@ fn homes_and_encrypted_shares_are_exported_only_with_kerberos() {
         assert!(table.run(&format!("share set a {wrong}")).unwrap_err().contains("needs nfs_security="), "{wrong}");
     }
     table.run("share set a encrypt=true nfs_security=krb5p").unwrap();
-    let share = Record::find(table.state.catalog(), Kind::Share, "a").unwrap();
-    assert_eq!(super::needed_level(&share), Some(("nfs_security", lease::NFS_KERBEROS_SINCE)));
 }
 
 #[test]

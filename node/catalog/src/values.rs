@@ -7,15 +7,17 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use files::ShareConfig;
+use identity::Sid;
+use identity::auth::{check_keytab, check_user_name, nt_hash};
+use identity::domain::idmap::{FixedId, Scheme, Slot};
+use identity::domain::sid_pairs;
 use ipnet::IpNet;
 use lease::case;
 use lease::limits::{BREAK_TIMEOUT_MAX, BREAK_TIMEOUT_MIN, DURABLE_TIMEOUT_MAX};
-use smb::auth::{check_keytab, check_user_name, nt_hash};
-use smb::domain::idmap::{FixedId, Scheme, Slot};
-use smb::domain::sid_pairs;
-use smb::files::Pattern;
-use smb::pool::PoolAddress;
-use smb::{DIALECT_NAMES, ShareConfig, Sid};
+use pool::PoolAddress;
+use smb::DIALECT_NAMES;
+use storage::Pattern;
 
 use super::{Capacity, Kind, Period, Record, Type, exports, key, quoted, truth};
 

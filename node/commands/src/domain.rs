@@ -8,10 +8,10 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use clap::{Args, Subcommand};
 use futures::TryFutureExt as _;
 use futures::future::join_all;
+use identity::domain::sid_pairs;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::CatalogSetting;
 use serde::Serialize;
-use smb::domain::sid_pairs;
 use tenure_catalog::Kind;
 use tenure_domain::{Controller, Locator, Wanted};
 use tenure_sdk::Admin;
@@ -124,7 +124,7 @@ async fn change_password(remote: &Remote) -> Result<(), Failure> {
 }
 
 /// Each configured controller, or else the best one in DNS.
-async fn controllers(domain: &smb::domain::Domain) -> Vec<Result<Controller, String>> {
+async fn controllers(domain: &identity::domain::Domain) -> Vec<Result<Controller, String>> {
     let find = async |named: &[String]| {
         Locator::default().controller(&Wanted { realm: domain.realm(), named: named.to_vec(), ..Wanted::default() }).await
     };
@@ -148,11 +148,11 @@ async fn check(asked: DomainCheck) -> Result<(), Failure> {
                 .to_owned(),
         ));
     };
-    let findings = match smb::domain::Domain::load(domain) {
+    let findings = match identity::domain::Domain::load(domain) {
         Ok(domain) => domain.check_at(controllers(&domain).await, &pool.iter().map(|address| address.ip).collect::<Vec<_>>()).await,
         Err(why) => vec![("files", Err(why))],
     };
-    let finding = |(check, found): smb::domain::Finding| {
+    let finding = |(check, found): identity::domain::Finding| {
         let verdict = if found.is_ok() { Verdict::Ok } else { Verdict::Bad };
         Finding::new(verdict, &node.to_string(), check, found.unwrap_or_else(|why| why))
     };
@@ -167,7 +167,7 @@ async fn set_domain(DomainSet { keytab, sid_map, mut settings, how }: DomainSet)
         let pairs = sid_pairs(&read_text(&path)?)
             .map_err(|why| Failure::Usage(format!("{}: {why}. Nothing was changed", path.display())))?;
         // The SID stands for a name that has a separator of lists.
-        let old = |pair: &smb::domain::SidPair| {
+        let old = |pair: &identity::domain::SidPair| {
             if pair.written.contains([',', ';']) { pair.old.to_string() } else { pair.written.clone() }
         };
         let lines: Vec<String> = pairs.iter().map(|pair| format!("{}={}", old(pair), pair.new)).collect();

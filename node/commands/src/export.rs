@@ -38,7 +38,7 @@ pub(crate) enum ExportTo {
 /// `tenure export`.
 pub(crate) async fn run(asked: &Export) -> Result<(), Failure> {
     if let Some(ExportTo::Samba { clean, shares }) = &asked.to {
-        return super::samba::convert(shares, smb::samba::Direction::ToSamba(*clean)).await;
+        return super::samba::convert(shares, files::samba::Direction::ToSamba(*clean)).await;
     }
     let (cluster, request) = (cluster(&asked.remote)?, pb::ExportCatalogRequest { secrets: asked.secrets });
     let patient = cluster.clone().within(CHANGE_WITHIN);

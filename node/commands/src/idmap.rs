@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use identity::domain::idmap::FixedId;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::CatalogSetting;
 use serde::Serialize;
-use smb::domain::idmap::FixedId;
 use tenure_catalog::{Kind, quoted};
 use tenure_common::exit::Failure;
 use tenure_common::output::{Report, print, table};

@@ -2,8 +2,7 @@
 //!
 //! `catalog`, `consent`, `remote` and `value` are no commands: they hold what several commands share.
 
-// Only the program uses this crate. `doc(hidden)` keeps it out of the check of compatibility.
-#![doc(hidden)]
+#![expect(missing_docs, reason = "only Tenure uses this crate, so a name that says it all needs no comment")]
 
 mod address;
 mod apply;

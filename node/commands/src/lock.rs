@@ -150,12 +150,6 @@ pub(super) async fn list(cluster: &Admin, asked: &LockList) -> Result<LocksRepor
     matching(cluster, &filter, asked.limit).await
 }
 
-/// True if a client holds or waits for any lock.
-pub(super) async fn any_of(cluster: &Admin, client: ClientGuid) -> Result<bool, Failure> {
-    let filter = LockFilter { client: Some(client), ..LockFilter::default() };
-    Ok(!matching(cluster, &filter, 1).await?.locks.is_empty())
-}
-
 async fn matching(cluster: &Admin, filter: &LockFilter, limit: usize) -> Result<LocksReport, Failure> {
     let mut report = LocksReport { locks: Vec::new(), more: false, applied_index: 0 };
     let mut token = String::new();

@@ -19,7 +19,7 @@ mod usershares;
 mod versions;
 
 use clap::{Args, Subcommand};
-use smb::samba::Direction;
+use files::samba::Direction;
 
 pub(super) use self::import::import;
 pub(super) use self::metadata::convert;

@@ -132,7 +132,7 @@ pub(crate) fn init(asked: &Init) -> Result<(), Failure> {
     let listen = machine.listen.map_or_else(|| own_address().map(|ip| SocketAddr::new(ip, PORT)), Ok)?;
     let state = prepare(machine, listen)?;
     let token = Token::new(&authority, listen.to_string());
-    let first_token = (token::hash(&token.secret), smb::domain::now() + token::LASTS.as_secs());
+    let first_token = (token::hash(&token.secret), identity::domain::now() + token::LASTS.as_secs());
     let founding = Founding { authority: authority.clone(), lifetime_seconds: lifetime.as_secs(), token: first_token };
     let founding = serde_json::to_string(&founding).expect("it can be written as JSON");
     let files: Vec<_> =

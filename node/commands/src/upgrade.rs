@@ -65,7 +65,8 @@ fn member(member: &MemberReport) -> Vec<Finding> {
     let mut say = |verdict, check, found| findings.push(Finding::new(verdict, &member.node, check, found));
     if let Some(why) = member.serving.as_ref().filter(|serving| *serving != "ready") {
         // A voter that answers us may be one that the leader does not reach.
-        let spared = member.is_drained() || member.role == "learner";
+        // One that waits for the rule level needs the upgrade of the others to go on.
+        let spared = member.is_drained() || member.role == "learner" || *why == rpc::Ready::AwaitsRuleLevel.to_string();
         say(if spared { Verdict::Warning } else { Verdict::Bad }, "serves", why.clone());
     }
     if let Some(lag) = member.lag.filter(|lag| *lag > LAG_MAX) {

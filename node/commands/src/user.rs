@@ -6,10 +6,10 @@ use std::io::{BufRead, IsTerminal, Read};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use identity::auth::{USERS_FILE_BYTES_MAX, check_user_name, nt_hash};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
-use smb::auth::{USERS_FILE_BYTES_MAX, check_user_name, nt_hash};
 use tenure_catalog::{Kind, hex, key};
 use tenure_common::config::{DEFAULT_FILE, LocalNode};
 use tenure_common::exit::Failure;

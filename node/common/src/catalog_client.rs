@@ -8,7 +8,7 @@ use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
 use tenure_catalog::plan::is_warning;
 use tenure_catalog::{Kind, Record, quoted};
-use tenure_sdk::{Admin, AdminError};
+use tenure_sdk::Admin;
 
 use crate::exit::Failure;
 use crate::output::{Report, count, printable};
@@ -156,12 +156,7 @@ pub async fn submit(cluster: &Admin, edit: Edit, manner: Manner) -> Result<Chang
     let mut request = request_for(edit, manner);
     let patient = cluster.clone().within(CHANGE_WITHIN);
     loop {
-        let response = match cluster.repeating(|endpoint| patient.change_with_plan(endpoint, request.clone())).await {
-            Err(AdminError::Refused(why)) if request.undo == 0 && is_of_older_node(&why) => {
-                return change_without_plan(cluster, request.change.unwrap_or_default(), manner).await;
-            }
-            response => response?,
-        };
+        let response = cluster.repeating(|endpoint| patient.change_with_plan(endpoint, request.clone())).await?;
         if let Some(changed) = result_unless_resend(response, &mut request, manner)? {
             return Ok(changed);
         }
@@ -212,28 +207,6 @@ fn result_unless_resend(
         Manner::DryRun => Ok(Some(Changed::of(response, true))),
         Manner::AtOnce | Manner::AskingFirst(_) => Ok(Some(Changed::of(response, false))),
     }
-}
-
-/// A node refuses a call that it does not know. With TLS it does so for every role.
-fn is_of_older_node(refusal: &str) -> bool {
-    refusal.contains("who may not call") || refusal.contains("does not know this call")
-}
-
-/// Makes a change through a node that has no plans. A person is asked about any change then.
-async fn change_without_plan(cluster: &Admin, request: pb::ChangeCatalogRequest, manner: Manner) -> Result<Changed, Failure> {
-    let patient = &cluster.clone().within(CHANGE_WITHIN);
-    let send = |request: pb::ChangeCatalogRequest| async move {
-        let mut outcome = cluster.repeating(|endpoint| patient.change_catalog(endpoint, request.clone())).await?;
-        outcome.warnings.push("the node runs an older version, so this change has no plan, and cannot be undone".to_owned());
-        Ok::<_, Failure>(Changed::of(pb::ChangeWithPlanResponse { outcome: Some(outcome), ..Default::default() }, request.dry_run))
-    };
-    if let Manner::AskingFirst(ask) = manner {
-        let trial = send(pb::ChangeCatalogRequest { dry_run: true, ..request.clone() }).await?;
-        if trial.differences_count > 0 {
-            ask(&trial.described())?;
-        }
-    }
-    send(request).await
 }
 
 /// The records of a kind, or the one with this name.

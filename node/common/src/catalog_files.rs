@@ -3,8 +3,8 @@
 use std::io;
 use std::path::Path;
 
+use identity::domain::{DomainConfig, Keytab};
 use prost::Message as _;
-use smb::domain::{DomainConfig, Keytab};
 use tenure_catalog::{Kind, Record, key};
 
 use crate::config::Config;

@@ -1,7 +1,10 @@
 //! What the daemon, the operator's commands and the lab have in common.
 
-// Only the program uses this crate. `doc(hidden)` keeps it out of the check of compatibility.
-#![doc(hidden)]
+#![expect(
+    missing_docs,
+    clippy::missing_panics_doc,
+    reason = "only Tenure uses this crate, so a name that says it all needs no comment"
+)]
 
 pub mod catalog_client;
 pub mod catalog_files;

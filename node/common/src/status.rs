@@ -191,7 +191,7 @@ impl ClusterReport {
         let (voters, up) = (self.voters(), self.voters_up());
         let survives = self.leader.as_ref().and_then(|_| survives(voters, up).or_else(|| survives(voters, reach.heard)));
         self.survives_failures = survives.map(|survives| survives.min(reach.spare.unwrap_or(u64::MAX)));
-        self.health = health::judge(self, answers, smb::domain::now());
+        self.health = health::judge(self, answers, identity::domain::now());
         // Without a majority no share is served. An election only delays clients.
         if survives.is_none() && up <= voters / 2 {
             self.shares.iter_mut().for_each(ClusterShare::mark_unserved);

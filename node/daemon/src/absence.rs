@@ -25,9 +25,9 @@ impl Absences {
             let answers = |peer| status.members.iter().any(|member| member.node == peer && member.reachable == Some(true));
             match (peer, since) {
                 (Some(peer), None) if answers(peer) => {
-                    tracing::info!(target: "tenure::serve::absence", %peer, "the leader reaches a member again");
+                    tracing::info!(%peer, "the leader reaches a member again");
                 }
-                (None, None) => tracing::info!(target: "tenure::serve::absence", "the node knows a leader again"),
+                (None, None) => tracing::info!("the node knows a leader again"),
                 _ => {}
             }
         }
@@ -36,9 +36,9 @@ impl Absences {
                 continue;
             }
             if let Some(peer) = peer {
-                tracing::warn!(target: "tenure::serve::absence", %peer, "a member has been unreachable for {QUIET_FOR:?}; is it running?");
+                tracing::warn!(%peer, "a member has been unreachable for {QUIET_FOR:?}; is it running?");
             } else {
-                tracing::warn!(target: "tenure::serve::absence", "the node has known no leader for {QUIET_FOR:?}; a majority of the voters is down or unreachable");
+                tracing::warn!("the node has known no leader for {QUIET_FOR:?}; a majority of the voters is down or unreachable");
             }
         }
     }

@@ -34,7 +34,7 @@ pub(super) async fn keep(config: Config, coordinator: Coordinator, events: Event
         due = Instant::now() + if saved.is_ok() { every } else { SOON.min(every) };
         match saved {
             Ok(file) => {
-                tracing::debug!(target: "tenure::serve::backup", file = %file.display(), "the node has saved the table");
+                tracing::debug!(file = %file.display(), "the node has saved the table");
                 logged = None;
             }
             Err(why) if logged.as_ref() != Some(&why) => {
@@ -44,7 +44,7 @@ pub(super) async fn keep(config: Config, coordinator: Coordinator, events: Event
                     folder.display(),
                     logged.insert(why)
                 );
-                tracing::warn!(target: "tenure::serve::backup", "{text}");
+                tracing::warn!("{text}");
                 events.tell(EventKind::Operator, text);
             }
             Err(_) => {}
@@ -57,7 +57,7 @@ async fn save(coordinator: &Coordinator, (folder, prefix): (PathBuf, String), ke
     let written = coordinator.save(Consistency::Linearizable).await.map_err(|why| why.to_string())?;
     let table = written.await.map_err(|error| error.to_string())?;
     // The folder may be on a mount that hangs, so Raft's blocking threads are not used.
-    smb::files::Threads::new(1).run(move || store(&table, &folder, &prefix, kept)).await.map_err(|error| error.to_string())
+    storage::Threads::new(1).run(move || store(&table, &folder, &prefix, kept)).await.map_err(|error| error.to_string())
 }
 
 fn store(table: &SnapshotFile, folder: &Path, prefix: &str, kept: usize) -> io::Result<PathBuf> {

@@ -20,7 +20,7 @@ pub(super) fn consented(config: &Config) -> (Option<mpsc::Sender<Breakage>>, Can
     if !config.chaos_may_break_this_node {
         return (None, again);
     }
-    tracing::warn!(target: "tenure::serve::broken", "operators may kill, restart and pause this node: chaos_may_break_this_node is set");
+    tracing::warn!("operators may kill, restart and pause this node: chaos_may_break_this_node is set");
     let (breaker, asked) = mpsc::channel(1);
     tokio::spawn(obey(asked, again.clone()));
     (Some(breaker), again)
@@ -41,7 +41,7 @@ async fn obey(mut asked: mpsc::Receiver<Breakage>, again: CancellationToken) {
                 let mut other = Command::new("/proc/self/exe");
                 other.arg("pause-parent").arg(Period(time).to_string()).stdin(Stdio::null());
                 if let Err(error) = other.status().await {
-                    tracing::warn!(target: "tenure::serve::broken", "cannot start the helper process that pauses and resumes this node: {error}");
+                    tracing::warn!("cannot start the helper process that pauses and resumes this node: {error}");
                 }
             }
         }

@@ -21,14 +21,14 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 
+use ::files::Shares;
+use identity::auth::{ServerNames, Users};
+use identity::domain::Domain;
 use lease::Catalog;
 use parking_lot::Mutex;
+use pool::{Pool, PoolAddress};
 use raft::Coordinator;
 use rpc::ServeOptions;
-use smb::Shares;
-use smb::auth::{ServerNames, Users};
-use smb::domain::Domain;
-use smb::pool::{Pool, PoolAddress};
 use tenure_sdk::Admin;
 
 use super::clients::Clients;
@@ -86,8 +86,8 @@ pub(super) struct Front {
 }
 
 impl Front {
-    pub(super) fn accounts(&self) -> smb::Accounts<'_> {
-        smb::Accounts { names: &self.names, users: &self.users, domain: self.domain.as_ref() }
+    pub(super) fn accounts(&self) -> identity::Accounts<'_> {
+        identity::Accounts { names: &self.names, users: &self.users, domain: self.domain.as_ref() }
     }
 }
 
@@ -132,24 +132,22 @@ impl CatalogNode {
             front.shares.set_console(Arc::new(console::ForAdministrators(Arc::clone(&node))));
         }
         node.keep_membership();
-        if node.config.rule_level.get() >= lease::CATALOG_SINCE {
-            if let Some(front) = &node.front {
-                front.shares.set_source(Arc::new(follow::Source(Arc::clone(&node))));
-            }
-            if let Some(tls) = &node.options.tls {
-                let node = Arc::clone(&node);
-                tls.receive_newcomers(Arc::new(move |request| Box::pin(Arc::clone(&node).receive(request))));
-            }
-            node.restrict();
-            tokio::spawn(Arc::clone(&node).follow_restrictions());
-            tokio::spawn(Arc::clone(&node).follow());
-            if node.front.is_some() {
-                tokio::spawn(Arc::clone(&node).follow_barred_users());
-            }
-            tokio::spawn(Arc::clone(&node).share_rates());
-            tokio::spawn(Arc::clone(&node).keep_up());
-            tokio::spawn(Arc::clone(&node).keep_schedules());
+        if let Some(front) = &node.front {
+            front.shares.set_source(Arc::new(follow::Source(Arc::clone(&node))));
         }
+        if let Some(tls) = &node.options.tls {
+            let node = Arc::clone(&node);
+            tls.receive_newcomers(Arc::new(move |request| Box::pin(Arc::clone(&node).receive(request))));
+        }
+        node.restrict();
+        tokio::spawn(Arc::clone(&node).follow_restrictions());
+        tokio::spawn(Arc::clone(&node).follow());
+        if node.front.is_some() {
+            tokio::spawn(Arc::clone(&node).follow_barred_users());
+        }
+        tokio::spawn(Arc::clone(&node).share_rates());
+        tokio::spawn(Arc::clone(&node).keep_up());
+        tokio::spawn(Arc::clone(&node).keep_schedules());
         tokio::spawn(Arc::clone(&node).sample());
         Ok(node)
     }

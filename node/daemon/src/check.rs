@@ -6,10 +6,10 @@ use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use identity::auth::Users;
 use raft::store::{DataDir, Identity, OpenError};
 use rustix::fs::Access;
-use smb::auth::Users;
-use smb::files::{Abilities, History};
+use storage::{Abilities, History};
 use tenure_common::cluster_id::cluster_id;
 use tenure_common::config::{Config, NamedShare};
 use tenure_common::exit::Failure;
@@ -82,9 +82,9 @@ impl Findings {
             ),
             Some(Ok(_)) | None => {}
         }
-        self.faults.extend(config.smb.as_ref().and_then(|smb| smb::domain::Domain::load(smb.domain.clone()?).err()));
+        self.faults.extend(config.smb.as_ref().and_then(|smb| identity::domain::Domain::load(smb.domain.clone()?).err()));
         for address in config.smb.iter().flat_map(|smb| &smb.addresses) {
-            let problem = smb::pool::check(address).err();
+            let problem = pool::check(address).err();
             self.notes.extend(
                 problem.map(|why| format!("if started like this, the node cannot take the pool address {}: {why}", address.ip)),
             );
@@ -102,7 +102,7 @@ impl Findings {
     }
 
     /// Tries what one node can try of a share's file system.
-    fn file_system(&mut self, name: &str, path: &Path) -> smb::files::Result<()> {
+    fn file_system(&mut self, name: &str, path: &Path) -> storage::Result<()> {
         let (history, abilities) = (History::of(path)?, Abilities::of(path)?);
         if !history.is_established() {
             // The probe has made it. It stays if a running node has files in it.

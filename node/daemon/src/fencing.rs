@@ -37,13 +37,13 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use lease::{FENCING_SINCE, FenceOrder, FencePhase, Fencing, LogTime, OUTAGES_SINCE, Order, ServerId};
+use files::Shares;
+use lease::{FenceOrder, FencePhase, Fencing, LogTime, Order, ServerId};
 use parking_lot::Mutex;
 use raft::types::NodeId;
 use raft::{Consistency, Coordinator};
 use rpc::proto::v1 as pb;
 use rpc::{EventKind, Events, ServeOptions};
-use smb::Shares;
 use tenure_sdk::Admin;
 
 pub(super) use self::abort::start_anew;
@@ -115,14 +115,6 @@ impl FenceNode {
         self.front.as_ref().map(|(_, shares)| &**shares)
     }
 
-    fn has_rule_level(&self) -> bool {
-        self.coordinator.progress().borrow().rule_level >= FENCING_SINCE
-    }
-
-    fn knows_outages(&self) -> bool {
-        self.coordinator.progress().borrow().rule_level >= OUTAGES_SINCE
-    }
-
     /// The mounts that a server has declared, unless its fence has begun.
     async fn armed_mounts(&self, server: ServerId) -> Option<Mounts> {
         let own = self.table(Consistency::Stale).await.ok()?.servers.remove(&server)?;
@@ -144,7 +136,7 @@ impl FenceNode {
 
     /// Writes to the log and to the events.
     fn tell(&self, text: String) {
-        tracing::warn!(target: "tenure::serve::fencing", "{text}");
+        tracing::warn!("{text}");
         self.events.tell(EventKind::Server, text);
     }
 }

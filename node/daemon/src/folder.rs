@@ -18,7 +18,7 @@ pub(super) fn open(config: &Config, cluster: ClusterId) -> Result<(Store, DataDi
     let dir = DataDir::open(&config.data, Identity { cluster, node: config.node }).map_err(|error| refused(config, &error))?;
     let store = Store::open_in(dir.clone(), &log).map_err(|error| not_started(config, &error))?;
     if let Err(error) = close_to_others(&config.data) {
-        tracing::warn!(target: "tenure::serve::folder", %error, "cannot keep other users out of the data folder, whose log and snapshots have the secrets of the catalog");
+        tracing::warn!(%error, "cannot keep other users out of the data folder, whose log and snapshots have the secrets of the catalog");
     }
     Ok((store, dir))
 }
@@ -90,7 +90,7 @@ impl Before {
     /// Removes what has come since. The node has to have stopped.
     pub(super) fn restore(self) {
         if let Err(error) = self.remove_new() {
-            tracing::warn!(target: "tenure::serve::folder", %error, folder = %self.data.display(), "cannot restore the data folder to its earlier state; empty it before another node uses it");
+            tracing::warn!(%error, folder = %self.data.display(), "cannot restore the data folder to its earlier state; empty it before another node uses it");
         }
     }
 

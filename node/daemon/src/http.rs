@@ -33,7 +33,7 @@ pub(super) async fn accept<F: Future<Output = ()> + Send + 'static>(
     let affordable = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit / 32).ok());
     let most = affordable.unwrap_or(CONNECTIONS_MAX).clamp(1, CONNECTIONS_MAX);
     let places = Arc::new(Semaphore::new(most));
-    let connected = Arc::new(Mutex::new(smb::Parts::default()));
+    let connected = Arc::new(Mutex::new(files::budget::Parts::default()));
     while let Ok(place) = Arc::clone(&places).acquire_owned().await {
         let Ok((stream, peer)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -48,7 +48,7 @@ pub(super) async fn accept<F: Future<Output = ()> + Send + 'static>(
         let serving = serve(stream, peer);
         tokio::spawn(async move {
             if tokio::time::timeout(within, serving).await.is_err() {
-                tracing::debug!(target: "tenure::serve::http", %peer, "an HTTP connection has taken too long");
+                tracing::debug!(%peer, "an HTTP connection has taken too long");
             }
             connected.lock().subtract(peer.ip(), 1);
             drop(place);
@@ -61,6 +61,6 @@ pub(super) async fn answer(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 
     let mut server = auto::Builder::new(TokioExecutor::new()).http1_only();
     server.http1().keep_alive(false).max_buf_size(HEADER_BYTES_MAX).timer(TokioTimer::new()).header_read_timeout(SENT_WITHIN);
     if let Err(error) = server.serve_connection(TokioIo::new(stream), TowerToHyperService::new(routes)).await {
-        tracing::debug!(target: "tenure::serve::http", %error, "an HTTP connection has broken");
+        tracing::debug!(%error, "an HTTP connection has broken");
     }
 }

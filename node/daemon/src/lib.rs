@@ -1,8 +1,5 @@
 //! `tenure serve`: one node, from its configuration to its end.
 
-// Only the program uses this crate. `doc(hidden)` keeps it out of the check of compatibility.
-#![doc(hidden)]
-
 mod absence;
 pub mod args;
 mod backup;
@@ -95,7 +92,7 @@ pub fn end_on_panic() {
         let (thread, backtrace) = (std::thread::current(), Backtrace::capture());
         let backtrace = if backtrace.status() == BacktraceStatus::Captured { format!("\n{backtrace}") } else { String::new() };
         stderr::last_line(&format!("thread '{}' {panic}{backtrace}", thread.name().unwrap_or("<unnamed>")));
-        if thread.name() != Some(raft::store::CHECKPOINT_THREAD) && !::smb::files::is_panic_contained() {
+        if thread.name() != Some(raft::store::CHECKPOINT_THREAD) && !storage::is_panic_contained() {
             stderr::flush();
             std::process::abort();
         }
@@ -106,17 +103,17 @@ pub fn end_on_panic() {
 fn raise_limit_of_open_files() {
     let hard = getrlimit(Resource::Nofile).maximum;
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: hard, maximum: hard }) {
-        tracing::warn!(target: "tenure::serve", %error, "the node cannot raise its limit of open files");
+        tracing::warn!(%error, "the node cannot raise its limit of open files");
     }
     if let Some(limit) = getrlimit(Resource::Nofile).current.filter(|limit| *limit < OPEN_FILES_ADVISED) {
-        tracing::info!(target: "tenure::serve", limit, "the limit of open files is low for a file server; LimitNOFILE or ulimit -Hn raises it");
+        tracing::info!(limit, "the limit of open files is low for a file server; LimitNOFILE or ulimit -Hn raises it");
     }
 }
 
 /// Says which variables of the environment look like misspelt ones of ours.
 fn warn_of_variables(known: &[String]) {
     for (name, near) in suspicious_variables(known, std::env::vars_os().filter_map(|(name, _)| name.into_string().ok())) {
-        tracing::warn!(target: "tenure::serve", "ignoring the unknown environment variable {name}; did you mean {near}?");
+        tracing::warn!("ignoring the unknown environment variable {name}; did you mean {near}?");
     }
 }
 

@@ -50,7 +50,7 @@ pub(super) async fn live(
     let (coordinator, data) = start(&config, cluster, &security, &chronicle, peer_addresses).await?;
     let formed = is_formed(&coordinator).await?;
     let node = config.node;
-    tracing::info!(target: "tenure::serve::life", %node, cluster = config.cluster, data = %config.data.display(), listen = %config.listen, "started");
+    tracing::info!(%node, cluster = config.cluster, data = %config.data.display(), listen = %config.listen, "started");
     tokio::spawn(Arc::clone(&chronicle).follow(coordinator.clone(), options.readiness.clone(), options.activity.clone()));
     let (cluster_ways, parts) = ((options.clone(), security.others.clone()), front.as_ref().zip(served.as_ref()).map(smb::parts));
     let catalog = CatalogNode::start((config.clone(), file), coordinator.clone(), cluster_ways.clone(), parts).await?;
@@ -63,7 +63,7 @@ pub(super) async fn live(
         let met = tokio::select! {
             met = meet(&config, cluster, &security, &listeners) => met.map(Some),
             why = ends.next() => {
-                tracing::info!(target: "tenure::serve::life", "stopping: {why}");
+                tracing::info!("stopping: {why}");
                 Ok(None)
             }
         };
@@ -77,7 +77,7 @@ pub(super) async fn live(
     let left = CancellationToken::new();
     let mut serving = serve_grpc((members, operators), &coordinator, (&options, &fences), &left);
     let watcher = Watcher::start(&config, served.as_ref(), NearTable::new(coordinator.clone()));
-    let smb = smb::start(front.zip(served), (&config, &catalog), &security, &coordinator, (&options, left.clone())).await?;
+    let smb = smb::start(front.zip(served), (&config, &catalog), &security, &coordinator, (&options, left.clone()))?;
     let ended = tokio::select! {
         Some(ended) = serving.join_next() => Err(Failure::Refused(match ended {
             Ok(Ok(())) => "the listener ended".to_owned(),
@@ -215,7 +215,7 @@ async fn hand_over(
     (smb, watcher): (Option<smb::Servers>, Watcher),
     why: &str,
 ) {
-    tracing::info!(target: "tenure::serve::life", "stopping: {why}");
+    tracing::info!("stopping: {why}");
     deadline::begin();
     notify::stopping();
     crate::telemetry::note_stop();
@@ -230,7 +230,7 @@ async fn hand_over(
     while serving.join_next().await.is_some() {}
     // A thread that waits for a hung share keeps its handles, and keeps the exit from closing the lock's file.
     if let Err(error) = data.unlock() {
-        tracing::warn!(target: "tenure::serve::life", %error, "cannot unlock the data folder; the end of the process does");
+        tracing::warn!(%error, "cannot unlock the data folder; the end of the process does");
     }
-    tracing::info!(target: "tenure::serve::life", "stopped");
+    tracing::info!("stopped");
 }

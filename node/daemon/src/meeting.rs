@@ -91,7 +91,7 @@ async fn ask_until(others: &Admin, forming: &mut Forming, enough: fn(&Forming) -
         }
         if said_last.elapsed() >= SAY_EVERY {
             said_last = Instant::now();
-            tracing::info!(target: "tenure::serve::meeting", "waiting to form the cluster with {}", forming.waiting_for().join(", "));
+            tracing::info!("waiting to form the cluster with {}", forming.waiting_for().join(", "));
         }
     }
     Ok(())
@@ -103,7 +103,7 @@ async fn ask_to_join(config: &Config, cluster: ClusterId, others: &Admin) -> Res
     let addresses: BTreeMap<usize, String> = config.join.iter().cloned().enumerate().collect();
     let mut every = pace();
     let mut said_last = Instant::now();
-    tracing::info!(target: "tenure::serve::meeting", "{} is not an initial member, and will join the cluster at {}", config.node, config.join.join(", "));
+    tracing::info!("{} is not an initial member, and will join the cluster at {}", config.node, config.join.join(", "));
     loop {
         every.tick().await;
         let mut may_join = false;
@@ -115,7 +115,7 @@ async fn ask_to_join(config: &Config, cluster: ClusterId, others: &Admin) -> Res
         }
         if said_last.elapsed() >= SAY_EVERY {
             said_last = Instant::now();
-            tracing::info!(target: "tenure::serve::meeting", "waiting for a node of the cluster that knows its leader: {}", config.join.join(", "));
+            tracing::info!("waiting for a node of the cluster that knows its leader: {}", config.join.join(", "));
         }
     }
 }
@@ -146,7 +146,7 @@ async fn form(coordinator: &Coordinator, config: &Config, others: &Admin, formin
         ask_until(others, &mut forming, Forming::may_form).await?;
         let members = config.members.iter().map(|(id, address)| (*id, Member { address: address.clone() })).collect();
         match coordinator.form(members).await {
-            Ok(()) => tracing::info!(target: "tenure::serve::meeting", cluster = config.cluster, "formed"),
+            Ok(()) => tracing::info!(cluster = config.cluster, "formed"),
             // A restart between forming and hearing of it: the log has it already.
             Err(raft::MembershipError::AlreadyFormed) => {}
             Err(error) => return Err(Failure::Refused(format!("cannot form the cluster: {error}"))),
@@ -155,9 +155,9 @@ async fn form(coordinator: &Coordinator, config: &Config, others: &Admin, formin
     if !config.join.is_empty() && !is_formed(coordinator).await? {
         // Only `tenure join` makes this folder, and the leader adds such a node by itself.
         if config.tls.as_ref().is_some_and(|tls| tls.join(tenure_common::config::OPERATOR_FOLDER).exists()) {
-            tracing::info!(target: "tenure::serve::meeting", "waiting for the leader to add this node");
+            tracing::info!("waiting for the leader to add this node");
         } else {
-            tracing::info!(target: "tenure::serve::meeting", "waiting to be added: tenure member add {} {}", config.node, config.advertise);
+            tracing::info!("waiting to be added: tenure member add {} {}", config.node, config.advertise);
         }
     }
     let mut every = pace();

@@ -21,7 +21,7 @@ pub(super) async fn keep(data: PathBuf, coordinator: Coordinator) {
             match written.unwrap_or_else(|error| Err(error.into())) {
                 Ok(addresses) => noted = Some(addresses),
                 Err(error) => {
-                    tracing::warn!(target: "tenure::serve::member_note", %error, "cannot note the other members; commands may need --endpoint while this node is down");
+                    tracing::warn!(%error, "cannot note the other members; commands may need --endpoint while this node is down");
                     tokio::time::sleep(RETRY_AFTER).await;
                 }
             }

@@ -31,7 +31,7 @@ pub(super) fn check_limit() -> Result<(), Failure> {
     let limits = [
         (getrlimit(Resource::Data).current, DATA_MIN, "ulimit -d or LimitDATA"),
         (getrlimit(Resource::As).current, ADDRESS_SPACE_MIN, "ulimit -v or LimitAS"),
-        (Some(smb::memory_limit()), USED_MIN, "MemoryMax, or the memory of the container or the machine"),
+        (Some(files::budget::memory_limit()), USED_MIN, "MemoryMax, or the memory of the container or the machine"),
     ];
     for (limit, least, setting) in limits {
         if let Some(limit) = limit.filter(|limit| *limit < least) {
@@ -49,13 +49,13 @@ pub(super) fn check_limit() -> Result<(), Failure> {
 /// before the node reads or opens anything.
 pub(super) fn fit_into_limit() -> Result<(), Failure> {
     check_limit()?;
-    let mut threads = smb::memory_limit() / USED_PER_THREAD;
+    let mut threads = files::budget::memory_limit() / USED_PER_THREAD;
     if let Some(ulimit) = [Resource::Data, Resource::As].into_iter().filter_map(|resource| getrlimit(resource).current).min() {
         restart_with(settings_for(ulimit))
             .map_err(|error| Failure::Refused(format!("cannot restart with the settings for ulimit -d or ulimit -v: {error}")))?;
         threads = threads.min(ulimit / RESERVED_PER_THREAD);
     }
-    smb::files::limit_common_threads(usize::try_from(threads).unwrap_or(usize::MAX));
+    storage::limit_common_threads(usize::try_from(threads).unwrap_or(usize::MAX));
     Ok(())
 }
 

@@ -14,6 +14,6 @@ pub(super) fn stopping() {
 
 fn tell(state: NotifyState<'_>) {
     if let Err(error) = sd_notify::notify(&[state]) {
-        tracing::warn!(target: "tenure::serve::notify", %error, "cannot notify systemd of the node's state");
+        tracing::warn!(%error, "cannot notify systemd of the node's state");
     }
 }

@@ -10,9 +10,9 @@ use std::sync::{OnceLock, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use identity::domain::program::{OUTPUT_BYTES_MAX, launch_with};
 use nix::sched::{CloneFlags, unshare};
 use rustix::process::{Pid, Signal, kill_process_group};
-use smb::domain::program::{OUTPUT_BYTES_MAX, launch_with};
 use tenure_common::config::Period;
 use tenure_common::output::printable;
 use tokio::sync::oneshot;

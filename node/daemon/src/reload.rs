@@ -1,7 +1,7 @@
 //! SIGHUP: what a node reads again by itself every few seconds, it reads at once.
 
+use identity::auth::Users;
 use rpc::Tls;
-use smb::auth::Users;
 use tenure_common::exit::Failure;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -11,7 +11,7 @@ pub(super) fn on_hangup(tls: Option<Tls>, users: Option<Users>) -> Result<(), Fa
     let mut hangup = hangup.map_err(|error| Failure::Refused(format!("cannot listen for signals: {error}")))?;
     tokio::spawn(async move {
         while hangup.recv().await.is_some() {
-            tracing::info!(target: "tenure::serve::reload", "SIGHUP: reloading certificates and users; a changed configuration needs a restart");
+            tracing::info!("SIGHUP: reloading certificates and users; a changed configuration needs a restart");
             if let Some(tls) = &tls {
                 tls.look_now();
             }

@@ -29,7 +29,7 @@ pub(super) fn load(config: &Config) -> Result<Security, Failure> {
     let tls = config.tls.as_deref().map(|folder| certificates(config, folder)).transpose()?;
     if let Some(tls) = &tls {
         if let Some(why) = tls.disbelieved() {
-            tracing::warn!(target: "tenure::serve::security", why, "other nodes will reject this node's certificate");
+            tracing::warn!(why, "other nodes will reject this node's certificate");
         }
         tokio::spawn(tls.clone().follow(Role::Node(config.node)));
     }

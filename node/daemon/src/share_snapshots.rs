@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::Utc;
+use files::{LateClient, Snapshotting};
 use futures::future::join_all;
 use rpc::proto::v1 as pb;
-use smb::{LateClient, Snapshotting};
 use tenure_catalog::{Kind, Record, Schedule, folder_of, key, meets, quoted, snapshot_folder, snapshots_to_keep};
 use tenure_common::config::SnapshotCommands;
 use tenure_sdk::AdminError;
@@ -56,7 +56,7 @@ impl CatalogNode {
             (Some(_), Some(_)) if !can_remove => {
                 Err("a schedule needs snapshots.create and snapshots.remove in the node's configuration".to_owned())
             }
-            (Some(_), None) if smb::files::is_on_ceph(path) == Ok(false) => {
+            (Some(_), None) if storage::is_on_ceph(path) == Ok(false) => {
                 Err("outside CephFS a schedule needs the key snapshots, such as snapshots=.zfs/snapshot".to_owned())
             }
             (Some(_) | None, _) => Ok(()),
@@ -146,7 +146,7 @@ impl CatalogNode {
         }
         let name = format!("{}{}-{}", if is_scheduled { SCHEDULED } else { MANUAL }, Utc::now().format(STAMP.0), request.share);
         let maker = Maker { served, commands, share, id: request.share };
-        let keep = if is_scheduled { snapshots_to_keep(share, smb::domain::now()) } else { None };
+        let keep = if is_scheduled { snapshots_to_keep(share, identity::domain::now()) } else { None };
         if let Err(why) = maker.create(&name).await {
             // A lower number to keep has to make room also on storage that takes no more snapshots.
             let mut whys = vec![why];
@@ -203,7 +203,7 @@ fn behind_link(real: &Path) -> String {
     )
 }
 
-fn names_of(all: &[smb::files::Snapshot]) -> Vec<String> {
+fn names_of(all: &[storage::Snapshot]) -> Vec<String> {
     all.iter().map(|snapshot| snapshot.name.to_string_lossy().into_owned()).collect()
 }
 

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::Shares;
+use identity::auth::{ServerNames, Users};
+use identity::domain::Domain;
+use pool::Pool;
 use raft::Coordinator;
 use rpc::ServeOptions;
-use smb::auth::{ServerNames, Users};
-use smb::domain::Domain;
-use smb::pool::Pool;
-use smb::{Served, Shares, SmbServer};
+use smb::{Served, SmbServer};
 use tenure_common::catalog_files;
 use tenure_common::config::{Config, Nfs};
 use tenure_common::exit::Failure;
@@ -99,7 +100,7 @@ pub(super) fn ttl(config: &Config) -> Duration {
 }
 
 /// Starts the front end. The node lets go of it when `left` is cancelled.
-pub(super) async fn start(
+pub(super) fn start(
     front: Option<(smb::Config, Served)>,
     (config, catalog): (&Config, &CatalogNode),
     security: &Security,
@@ -116,7 +117,6 @@ pub(super) async fn start(
     let dialer = rpc::near_dialer(own, coordinator.clone(), serving, left, others);
     if !wanted.addresses.is_empty() && ttl_for_breaks(config) < config.silence {
         tracing::warn!(
-            target: "tenure::serve::smb",
             "a break can time out before the cluster notices that its node hangs: with smb.addresses, set each break_timeout to 10 s or more"
         );
     }
@@ -127,7 +127,7 @@ pub(super) async fn start(
     let on_demand = Nfs::beside(front.listen);
     let (pool, names, users) = (Arc::clone(&served.1), front.names.clone(), front.users.clone());
     let domain = front.domain.clone();
-    let started = SmbServer::start_on_node(front, options, served, cluster).await;
+    let started = SmbServer::start_on_node(front, options, served, cluster);
     let started = started.map_err(|error| Failure::Refused(error.to_string()))?;
     let Nfs { listen, is_on_demand, lease_time, privileged_port, is_translated } = config.nfs.unwrap_or(on_demand);
     let of_node = nfs::NodeSettings { domain, is_translated };

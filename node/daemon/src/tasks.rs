@@ -8,7 +8,6 @@ mod help_desk;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::MANAGEMENT_SINCE;
 use raft::MemberStatus;
 use raft::types::NodeId;
 use rpc::AuditedCommand;
@@ -79,21 +78,9 @@ impl CatalogNode {
         if member.node == self.config.node {
             return Box::pin(self.run_own(task)).await;
         }
-        self.require_level_of(member, MANAGEMENT_SINCE).await?;
         let others = self.others.clone().within(within);
         let answer = others.run_task(&member.member.address, pb::RunTaskRequest { task: Some(task) }).await;
         answer.map(|answer| answer.done).map_err(status_of)
-    }
-
-    /// Fails if a member is too old for a call. It would report the unknown call to its audit log as
-    /// an intrusion.
-    async fn require_level_of(&self, member: &MemberStatus, level: u32) -> Result<(), Status> {
-        if self.coordinator.progress().borrow().rule_level < level
-            && self.others.status_of(&member.member.address).await.is_ok_and(|status| status.rule_level_max < level)
-        {
-            return Err(Status::unimplemented(format!("{} does not follow rule level {level} yet", member.node)));
-        }
-        Ok(())
     }
 
     /// Has this node do a task on a share, or else the first member that serves the share.
@@ -106,9 +93,7 @@ impl CatalogNode {
             match self.run_at(member, task.clone(), TASK_WITHIN).await {
                 Ok(Some(done)) => return Ok((done, member.clone())),
                 Ok(None) => {}
-                Err(status)
-                    if matches!(status.code(), Code::Unavailable | Code::Unimplemented) && member.node != self.config.node =>
-                {
+                Err(status) if status.code() == Code::Unavailable && member.node != self.config.node => {
                     silent = format!(" ({})", status.message());
                 }
                 Err(status) => return Err(status),

@@ -17,7 +17,7 @@ use tracing_subscriber::{EnvFilter, Registry};
 const QUIET: &str = "openraft=error,sled=warn,h2=warn,hyper=warn,tower=warn,tonic=warn,opentelemetry=error";
 
 /// No filter hides the audit lines of shares, or that lines are missing.
-const ALWAYS: &str = "tenure::telemetry::stderr=warn,share_audit=info";
+const ALWAYS: &str = "tenure_daemon::telemetry::stderr=warn,share_audit=info";
 
 static STOPPING: AtomicBool = AtomicBool::new(false);
 

@@ -11,15 +11,15 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::Shares;
 use lease::Incarnation;
+use pool::{Holdings, Pool};
 use rpc::NearTable;
 use rustix::net::{
     AddressFamily, SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketFlags, SocketType, sendmsg, socketpair,
 };
 use serde::{Deserialize, Serialize};
-use smb::Shares;
-use smb::files::Storage;
-use smb::pool::{Holdings, Pool};
+use storage::Storage;
 use tokio::io::Interest;
 use tokio::net::UnixDatagram;
 use tokio::process::{Child, Command};
@@ -97,13 +97,13 @@ async fn supervise(facts: Facts, node: Node, stop: CancellationToken) {
         let (mut child, socket) = match spawn() {
             Ok(spawned) => spawned,
             Err(error) => {
-                return tracing::warn!(target: "tenure::serve::watcher", %error, "cannot start the watcher process: if this node crashes, the cluster will take seconds to notice");
+                return tracing::warn!(%error, "cannot start the watcher process: if this node crashes, the cluster will take seconds to notice");
             }
         };
         tokio::select! {
             () = stop.cancelled() => {}
-            ended = child.wait() => tracing::warn!(target: "tenure::serve::watcher", ?ended, "the watcher process exited; starting a new one"),
-            Err(error) = inform(&socket, facts.clone(), &node) => tracing::warn!(target: "tenure::serve::watcher", %error, "cannot send to the watcher process; starting a new one"),
+            ended = child.wait() => tracing::warn!(?ended, "the watcher process exited; starting a new one"),
+            Err(error) = inform(&socket, facts.clone(), &node) => tracing::warn!(%error, "cannot send to the watcher process; starting a new one"),
         }
         child.kill().await.ok();
         stop.run_until_cancelled(sleep(LOOK_EVERY)).await;
@@ -142,7 +142,7 @@ async fn inform(socket: &UnixDatagram, mut facts: Facts, Node { holdings, shares
         facts.mounts = shares.as_deref().map(remote_mounts).unwrap_or_default();
         let clients = {
             let holdings = holdings.borrow_and_update();
-            facts.incarnation = holdings.life.map(Incarnation::get).filter(|_| near.rule_level_max() >= lease::FAILOVER_SINCE);
+            facts.incarnation = holdings.life.map(Incarnation::get);
             facts.addresses = holdings.addresses().map(ToString::to_string).collect();
             holdings.clients.clone()
         };

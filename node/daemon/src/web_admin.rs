@@ -111,13 +111,13 @@ async fn listen(site: &Arc<Site>, record: Option<&Record>) {
     };
     match open.await {
         Ok((address, listener, tls)) => {
-            tracing::info!(target: "tenure::serve::web_admin", %address, "serving administration in the browser");
+            tracing::info!(%address, "serving administration in the browser");
             report(pb::DescribeWebAdminResponse { listen: address.to_string(), ..state });
             tokio::join!(accept(Arc::clone(site), tls.clone(), listener), listen_at_pool(site, &tls, address));
         }
         Err(why) => {
             if report(pb::DescribeWebAdminResponse { problem: why.to_string(), ..state }).problem != why.to_string() {
-                tracing::warn!(target: "tenure::serve::web_admin", %why, "this node does not serve administration in the browser");
+                tracing::warn!(%why, "this node does not serve administration in the browser");
             }
             sleep(RETRY_PAUSE).await;
         }
@@ -152,12 +152,12 @@ async fn listen_at_pool(site: &Arc<Site>, tls: &TlsAcceptor, own: SocketAddr) {
 async fn accept_at_pool_address(site: Arc<Site>, tls: TlsAcceptor, ip: IpAddr, own: SocketAddr) {
     let mut has_warned = false;
     loop {
-        match smb::pool::listen_at_pool_address(ip, own) {
+        match pool::listen_at_pool_address(ip, own) {
             Ok(Some(listener)) => return accept(site, tls, listener).await,
             Ok(None) => return,
             Err(_) if has_warned => {}
             Err(error) => {
-                tracing::warn!(target: "tenure::serve::web_admin", %ip, %error, "the pages do not answer at an address of the pool");
+                tracing::warn!(%ip, %error, "the pages do not answer at an address of the pool");
                 has_warned = true;
             }
         }
@@ -177,7 +177,7 @@ async fn serve(site: Arc<Site>, tls: TlsAcceptor, stream: TcpStream, peer: Socke
     }
     match timeout(http::SENT_WITHIN, tls.accept(stream)).await.unwrap_or_else(|elapsed| Err(elapsed.into())) {
         Ok(stream) => http::answer(stream, Router::new().fallback(move |request| gate::answer(site, peer, request))).await,
-        Err(error) => tracing::debug!(target: "tenure::serve::web_admin", %peer, %error, "a browser's TLS handshake has failed"),
+        Err(error) => tracing::debug!(%peer, %error, "a browser's TLS handshake has failed"),
     }
 }
 

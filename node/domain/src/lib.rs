@@ -10,7 +10,7 @@
 //! | `turns` | the order of the logons that wait for a controller |
 //!
 //! Only the program `tenure` uses this crate, so it has no stable API.
-#![doc(hidden)]
+#![expect(missing_docs, reason = "only Tenure uses this crate, so a name that says it all needs no comment")]
 
 mod dcerpc;
 pub mod fuzz;

@@ -97,7 +97,6 @@ impl Turns {
     }
 
     /// Like [`take`](Turns::take), for a client that shares its `network` with others.
-    #[doc(hidden)]
     pub async fn take_in_network(self: &Arc<Self>, client: Option<IpAddr>, network: Option<IpAddr>, domain: ForeignDomain) -> Turn {
         let mut turn = Turn { turns: Arc::clone(self), entered: Vec::new(), places: Vec::new() };
         turn.enter(QueueKey::ClientAndDomain(client, domain.clone())).await;

@@ -53,7 +53,7 @@ pub(crate) struct Scene {
     /// They serve NFS too. The share is then left for the catalog, which alone has the key `nfs`.
     pub(crate) nfs: bool,
     /// An address on loopback that they share, if they serve SMB.
-    pub(crate) pool: Option<smb::pool::PoolAddress>,
+    pub(crate) pool: Option<pool::PoolAddress>,
     /// For each node, the folder that it works in and that may hold its shares. Without any, the shares are in the stage's folder.
     pub(crate) folders: Vec<PathBuf>,
     /// The lines of a file of SMB users, for nodes that serve NFS too. Without any, the nodes have no such file.
@@ -175,6 +175,13 @@ impl Testbed {
         // Before there were levels there was the first.
         let level = written.get("rule_level").and_then(toml::Value::as_integer).and_then(|level| u32::try_from(level).ok());
         self.rule_level = level.unwrap_or(1).min(lease::RULE_LEVEL);
+        if self.rule_level < lease::SERVING_SINCE {
+            return Err(Failure::Usage(format!(
+                "the other build knows only rule level {}, and this one serves clients only from level {} on",
+                self.rule_level,
+                lease::SERVING_SINCE
+            )));
+        }
         Ok(())
     }
 

@@ -14,8 +14,8 @@ use lease::{
     VolumeId,
 };
 use rpc::Tls;
-use rpc::client::{Notices, Server, ServerOptions};
-use tenure::local::{self, Launcher, free_addresses};
+use tenure_lab::local::{self, Launcher, free_addresses};
+use tenure_sdk::{Notices, Server, ServerOptions};
 
 /// How long anything may take on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);

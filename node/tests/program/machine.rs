@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use crate::common::{Nodes, PATIENCE, err, free_address, out, signal, until};
 use lease::{ClientGuid, LeaseKey};
 use smb::client::{Client, ClientError, Handle};
-use smb::wire::NtStatus;
+use smb_wire::wire::NtStatus;
 
 /// A cluster of one node with the share `Files`.
 struct Single {
@@ -37,7 +37,7 @@ impl Single {
     }
 
     async fn client(&self) -> Client {
-        let connecting = tenure::local::connect(self.smb.parse().expect("an address"), ClientGuid::from_u128(1), "files", None);
+        let connecting = tenure_lab::local::connect(self.smb.parse().expect("an address"), ClientGuid::from_u128(1), "files", None);
         tokio::time::timeout(PATIENCE, connecting).await.expect("the node takes a client")
     }
 

@@ -17,6 +17,7 @@ mod operations;
 mod operator;
 mod recovery;
 mod restarts;
+mod rule_level;
 mod runbook;
 mod security;
 mod user;

@@ -4,7 +4,7 @@ use crate::common::shell::{at_a_terminal, commands_under};
 use crate::common::{Nodes, disk, err, run};
 use lease::{Access, Caching, ClientGuid, ConnectionId, FileId, FileKey, LeaseKey, LeaseRequest, Open, ServerId, Share, VolumeId};
 use rpc::Tls;
-use rpc::client::{Notices, Server, ServerOptions};
+use tenure_sdk::{Notices, Server, ServerOptions};
 
 /// The pages and sections whose commands are run, in this order.
 const SECTIONS: [(&str, &str); 5] = [

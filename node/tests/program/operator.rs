@@ -4,7 +4,7 @@ use std::process::{Command, Stdio};
 
 use crate::common::{Nodes, err, out, until};
 use lease::{ByteRange, Caching, FileId, FileKey, NfsClient, NfsLock, NfsOwner, NfsOwnerId, RangeLock, VolumeId};
-use rpc::client::Notice;
+use tenure_sdk::Notice;
 
 const CLIENT: &str = "000000000000000000000000000000c1";
 const KEY: &str = "0000000000000000000000000000000a";
@@ -115,17 +115,6 @@ fn the_lock_of_a_dead_nfs_client_is_found_and_freed() {
     until("the waiter's answer", || waiter.is_finished().then_some(()));
     runtime.block_on(waiter).expect("no panic").expect("locked");
     assert!(!out(&nodes.operate(&["client", "list"])).contains(NFS_CLIENT));
-}
-
-#[test]
-fn an_eviction_that_older_rules_cannot_carry_out_is_refused() {
-    let mut nodes = Nodes::configured_with(1, |_, _| "rule_level = 6\n".to_owned());
-    nodes.form();
-    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let (server, _notices) = runtime.block_on(nodes.holder(None));
-    runtime.block_on(server.nfs_lock(&nfs_lock(0xf1))).expect("locked");
-    let refused = nodes.operate(&["client", "evict", NFS_CLIENT, "--yes"]);
-    assert!(!refused.status.success() && err(&refused).contains("needs rule level 7"), "{}", err(&refused));
 }
 
 /// Without a cluster the code says that nobody could be reached, and nothing is asked.

@@ -1,16 +1,9 @@
-//! Upgrades, and what is left when most of a cluster is not, with real processes.
+//! What is left when most of a cluster is not, with real processes.
 
 use std::time::Duration;
 
 use crate::common::{Nodes, err, out, until};
-use lease::{CreateGuid, DurableRequest, RULE_LEVEL};
-
-/// What `tenure upgrade check` says of a thing.
-fn checked(nodes: &Nodes, check: &str) -> Option<String> {
-    let report = nodes.ask(&["upgrade", "check"]);
-    let findings = report["findings"].as_array()?;
-    Some(findings.iter().find(|finding| finding["check"] == check)?["found"].as_str()?.to_owned())
-}
+use lease::{CreateGuid, DurableRequest};
 
 /// A majority is gone for good: the table of the node that is left begins a new cluster, and another node joins that.
 #[test]
@@ -107,31 +100,4 @@ fn a_damaged_snapshot_is_found() {
     let verified = crate::common::run(&["snapshot", "verify", name]);
     assert_eq!(verified.status.code(), Some(1), "{}", out(&verified));
     assert!(err(&verified).contains("not as it was written"), "{}", err(&verified));
-}
-
-/// New rules wait for the last member, and whoever does not know them can not come any more.
-#[test]
-fn rules_are_raised_when_every_member_takes_part() {
-    let mut nodes = Nodes::configured_with(3, |node, _| if node == 2 { "rule_level = 1\n".to_owned() } else { String::new() });
-    nodes.form();
-    until("all to answer", || {
-        checked(&nodes, "lease rules").filter(|found| *found == format!("level 1; level {RULE_LEVEL} waits for n2"))
-    });
-    let config = std::fs::read_to_string(nodes.config(2)).expect("the configuration");
-    std::fs::write(nodes.config(2), config.replace("rule_level = 1\n", "")).expect("it is written");
-    nodes.kill(2);
-    let missing = nodes.operate(&["upgrade", "check"]);
-    assert_eq!(missing.status.code(), Some(1), "{}", out(&missing));
-    nodes.start(2);
-    until("the rules to be raised", || {
-        checked(&nodes, "lease rules").filter(|found| found.starts_with(&format!("level {RULE_LEVEL};")))
-    });
-
-    let address = nodes.configure_joining(4);
-    let config = std::fs::read_to_string(nodes.config(4)).expect("the configuration");
-    std::fs::write(nodes.config(4), format!("rule_level = 1\n{config}")).expect("it is written");
-    nodes.start_joining(4);
-    let old = nodes.operate(&["member", "add", "n4", &address]);
-    assert_eq!(old.status.code(), Some(1), "{}", out(&old));
-    assert!(err(&old).contains("supports lease rules up to level 1"), "{}", err(&old));
 }

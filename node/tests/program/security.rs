@@ -7,7 +7,7 @@ use crate::common::{Nodes, err, out, until};
 use lease::{ClientGuid, ConnectionId, ServerId};
 use rcgen::{CertificateParams, Issuer, KeyPair, SanType};
 use rpc::Tls;
-use rpc::client::{Notices, Server, ServerOptions};
+use tenure_sdk::{Notices, Server, ServerOptions};
 use time::OffsetDateTime;
 
 const CLIENT: &str = "000000000000000000000000000000c1";

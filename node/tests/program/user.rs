@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 
 use crate::common::{err, out, tenure};
-use smb::auth::Users;
+use identity::auth::Users;
 
 /// Runs `tenure user` with this on standard input.
 fn user(arguments: &[&str], input: impl AsRef<[u8]>) -> Output {
@@ -96,7 +96,7 @@ fn a_byte_order_mark_is_no_part_of_a_password_or_a_name() {
     let path = folder.path().join("users");
     // In UTF-16 one byte of the first letter is that of a newline.
     let password = "\u{10a}ensu";
-    let expected = format!("alice:{:032x}\n", u128::from_be_bytes(smb::auth::nt_hash(password)));
+    let expected = format!("alice:{:032x}\n", u128::from_be_bytes(identity::auth::nt_hash(password)));
     for input in marked(&format!("{password}\nmore\n")) {
         let output = user(&["add", "\u{feff}alice", "--file", path.to_str().expect("text")], input);
         assert!(output.status.success(), "{}", err(&output));
@@ -114,7 +114,7 @@ fn a_hundred_thousand_users_fit_and_a_full_file_stays_as_it_is() {
     assert!(add().status.success());
     assert_eq!(Users::load(&path).expect("a node takes it").len(), 100_000);
 
-    let full = smb::auth::USERS_FILE_BYTES_MAX - 20;
+    let full = identity::auth::USERS_FILE_BYTES_MAX - 20;
     std::fs::write(&path, "#".repeat(usize::try_from(full).expect("small"))).expect("written");
     let refused = add();
     assert!(err(&refused).contains("larger than the 64 MiB") && refused.status.code() == Some(1), "{}", err(&refused));

@@ -7,7 +7,7 @@ use std::net::TcpStream;
 use crate::common::disk::without_full_disk;
 use crate::common::{Nodes, err, out, until};
 use lease::{Access, Caching, ClientGuid, ConnectionId, FileId, FileKey, LeaseKey, LeaseRequest, Open, ServerId, Share, VolumeId};
-use rpc::client::{Notices, PendingOpen, Server, ServerOptions};
+use tenure_sdk::{Notices, PendingOpen, Server, ServerOptions};
 
 /// The metrics that alerts and the dashboard may use.
 const METRICS: &str = include_str!("../../../charts/check/metrics.txt");

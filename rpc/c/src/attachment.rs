@@ -173,7 +173,7 @@ mod tests {
     #[test]
     fn an_smb_client_cannot_set_the_options_of_the_table() {
         let open = |options| pb::request::Command::Open(pb::Open { options, ..pb::Open::default() });
-        let mut command = open(0xe000_0040);
+        let mut command = open(0xff00_0040);
         clear_reserved_options(&mut command);
         assert_eq!(command, open(0x40));
     }

@@ -5,7 +5,7 @@ use lease::{
     Access, Caching, Epoch, FileId, FileKey, LeaseKey, LeaseRequest, LeaseRequestV2, Open, ServerId, SessionId, Share, VolumeId,
 };
 use rpc::Tls;
-use rpc::client::{Opened, ServerOptions};
+use tenure_sdk::{Opened, ServerOptions};
 
 /// FILE_READ_DATA and FILE_WRITE_DATA (MS-SMB2 2.2.13.1.1).
 const READ_WRITE: u32 = 0x3;

@@ -16,11 +16,8 @@ use super::link::Trouble;
 use crate::dialer::{self, Dialer};
 use crate::limits::MESSAGE_BYTES_MAX;
 use crate::near::{Requests, Responses};
-use crate::outgoing::StreamKind;
 use crate::proto::v1 as pb;
 use crate::proto::v1::action_service_client::ActionServiceClient;
-use crate::proto::v1::intent_service_client::IntentServiceClient;
-use crate::proto::v1::lease_service_client::LeaseServiceClient;
 use crate::status::reason;
 
 /// How long a connection may take.
@@ -44,7 +41,6 @@ const MESSAGES_QUEUED_MAX: usize = 2;
 pub(super) struct Up {
     /// Requests to the node.
     pub(super) outbound: mpsc::Sender<pb::AttachWithActionsRequest>,
-    pub(super) kind: StreamKind,
     /// What the node tells.
     pub(super) inbound: Responses,
     /// The node.
@@ -59,8 +55,6 @@ pub(super) struct Who {
     pub(super) seen_index: u64,
     /// How it connects, if not over TCP.
     pub(super) dialer: Option<Dialer>,
-    /// The oldest kind that carries the server's requests, since older nodes lack the newer kinds.
-    pub(super) stream_kind: StreamKind,
 }
 
 /// The settings of a connection to a node. Whether it is one with TLS the dialer says, and not the scheme that people copy along.
@@ -125,7 +119,7 @@ async fn attach_within(limit: Duration, who: &Who, address: &str, trouble: &Trou
 /// Attaches to one node.
 async fn attach(who: &Who, address: &str) -> Result<Up, String> {
     let (outbound, requests) = mpsc::channel(MESSAGES_QUEUED_MAX);
-    let Who { server, incarnation, seen_index, dialer, stream_kind } = who;
+    let Who { server, incarnation, seen_index, dialer } = who;
     let attach = pb::Attach { server: server.get(), incarnation: incarnation.get(), seen_index: *seen_index };
     let first = pb::AttachRequest { attach: Some(attach), ..pb::AttachRequest::default() };
     outbound
@@ -133,47 +127,31 @@ async fn attach(who: &Who, address: &str) -> Result<Up, String> {
         .expect("the queue is new and empty");
     let requests = ReceiverStream::new(requests);
     let near = dialer.as_ref().and_then(|dialer| dialer.near(address));
-    let kind = if near.is_some() { StreamKind::Actions } else { *stream_kind };
     let mut inbound = match near {
         Some(node) => {
             let requests: Requests = requests.map(Ok).boxed();
             node.attach(requests).await.map_err(|status| reason(&status))?
         }
-        None => attach_over_network(dialer.as_ref(), address, requests, kind).await?,
+        None => attach_over_network(dialer.as_ref(), address, requests).await?,
     };
     let greeting = inbound.next().await.transpose().map_err(|status| reason(&status))?;
     let Some(pb::AttachResponse { attached: Some(attached), .. }) = greeting else {
         return Err("the node did not confirm the attach request".to_owned());
     };
     let attached = Attached { node: NodeId::new(attached.node), address: address.to_owned() };
-    Ok(Up { outbound, kind, inbound, attached })
+    Ok(Up { outbound, inbound, attached })
 }
 
 async fn attach_over_network(
     dialer: Option<&Dialer>,
     address: &str,
     requests: ReceiverStream<pb::AttachWithActionsRequest>,
-    kind: StreamKind,
 ) -> Result<Responses, String> {
     let endpoint = endpoint(address).map_err(|error| error.to_string())?;
     let channel: Channel =
         dialer::connect(&endpoint, dialer).await.map_err(|error| reason(&tonic::Status::from_error(error.into())))?;
-    let attached = if kind == StreamKind::Actions {
-        let client = ActionServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        let responses = client.max_encoding_message_size(MESSAGE_BYTES_MAX).attach_with_actions(requests).await;
-        responses.map(|responses| responses.into_inner().map_ok(|response| response.message.unwrap_or_default()).boxed())
-    } else if kind == StreamKind::Intents {
-        let requests = requests.map(|request| pb::AttachWithIntentsRequest { message: request.message, intents: request.intents });
-        let client = IntentServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        client
-            .max_encoding_message_size(MESSAGE_BYTES_MAX)
-            .attach_with_intents(requests)
-            .await
-            .map(|responses| responses.into_inner().map_ok(|response| response.message.unwrap_or_default()).boxed())
-    } else {
-        let client = LeaseServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        let requests = requests.map(|request| request.message.unwrap_or_default());
-        client.max_encoding_message_size(MESSAGE_BYTES_MAX).attach(requests).await.map(|responses| responses.into_inner().boxed())
-    };
-    attached.map_err(|status| reason(&status))
+    let client = ActionServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+    let responses = client.max_encoding_message_size(MESSAGE_BYTES_MAX).attach_with_actions(requests).await;
+    let responses = responses.map_err(|status| reason(&status))?.into_inner();
+    Ok(responses.map_ok(|response| response.message.unwrap_or_default()).boxed())
 }

@@ -121,21 +121,6 @@ pub struct Revoked {
     pub notice: NoticeNumber,
 }
 
-impl Revoked {
-    /// For `rpc::client`, which has the structure as it was at first.
-    #[doc(hidden)]
-    pub fn new(
-        connection: ConnectionId,
-        client: ClientGuid,
-        key: LeaseKey,
-        file: FileKey,
-        generation: Generation,
-        notice: NoticeNumber,
-    ) -> Revoked {
-        Revoked { connection, client, key, file, generation, notice }
-    }
-}
-
 /// An oplock was taken away because its break was not acknowledged in time (MS-SMB2 3.3.6.1). The client is not told; its open stays.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
@@ -152,21 +137,6 @@ pub struct OplockRevoked {
     pub generation: Generation,
     /// The number of the notice.
     pub notice: NoticeNumber,
-}
-
-impl OplockRevoked {
-    /// For `rpc::client`, which has the structure as it was at first.
-    #[doc(hidden)]
-    pub fn new(
-        connection: ConnectionId,
-        session: SessionId,
-        open: OpenId,
-        file: FileKey,
-        generation: Generation,
-        notice: NoticeNumber,
-    ) -> OplockRevoked {
-        OplockRevoked { connection, session, open, file, generation, notice }
-    }
 }
 
 /// A delegation was taken away because it was not returned in time (RFC 8881 10.4.6). Its open stays.
@@ -187,21 +157,6 @@ pub struct DelegationRevoked {
     pub notice: NoticeNumber,
 }
 
-impl DelegationRevoked {
-    /// For `rpc::client`, which has the structure as it was at first.
-    #[doc(hidden)]
-    pub fn new(
-        connection: ConnectionId,
-        session: SessionId,
-        open: OpenId,
-        file: FileKey,
-        generation: Generation,
-        notice: NoticeNumber,
-    ) -> DelegationRevoked {
-        DelegationRevoked { connection, session, open, file, generation, notice }
-    }
-}
-
 /// A file is to be deleted now: it was marked for it and has lost its last open otherwise than by CLOSE (MS-FSA 2.1.5.5).
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
@@ -210,14 +165,6 @@ pub struct Deletion {
     pub file: FileKey,
     /// Its path, for display.
     pub name: Arc<str>,
-}
-
-impl Deletion {
-    /// For `rpc::client`, which has the structure as it was at first.
-    #[doc(hidden)]
-    pub fn new(file: FileKey, name: Arc<str>) -> Deletion {
-        Deletion { file, name }
-    }
 }
 
 /// A session has ended by an operator's word: its connection is to be dropped (MS-SMB2 3.3.4.12).
@@ -230,14 +177,6 @@ pub struct Evicted {
     pub session: SessionId,
     /// The client.
     pub client: ClientGuid,
-}
-
-impl Evicted {
-    /// For `rpc::client`, which has the structure as it was at first.
-    #[doc(hidden)]
-    pub fn new(connection: ConnectionId, session: SessionId, client: ClientGuid) -> Evicted {
-        Evicted { connection, session, client }
-    }
 }
 
 /// Where a server is attached.

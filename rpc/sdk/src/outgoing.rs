@@ -13,25 +13,7 @@ pub(crate) enum Outgoing {
     Action(ActionWire),
 }
 
-/// The kinds of stream to a node, oldest first. Each carries the requests of the older kinds too.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum StreamKind {
-    #[default]
-    Commands,
-    Intents,
-    Actions,
-}
-
 impl Outgoing {
-    /// The oldest kind of stream that carries this request.
-    pub(crate) fn stream_kind(&self) -> StreamKind {
-        match self {
-            Outgoing::Command(_) => StreamKind::Commands,
-            Outgoing::Intent(_) => StreamKind::Intents,
-            Outgoing::Action(_) => StreamKind::Actions,
-        }
-    }
-
     pub(crate) fn command(&self) -> Option<&Wire> {
         if let Outgoing::Command(command) = self { Some(command) } else { None }
     }

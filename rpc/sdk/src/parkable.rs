@@ -111,11 +111,6 @@ impl<T> PendingRequest<T> {
     }
 }
 
-/// The answer to an open, in the type that `rpc::client` has for it.
-pub(super) fn opened_as<T: From<Opened>>(index: u64, outcome: &Outcome) -> Result<T, CallError> {
-    opened(index, outcome).map(T::from)
-}
-
 pub(super) fn opened(index: u64, outcome: &Outcome) -> Result<Opened, CallError> {
     let Outcome::Opened { open, lease, oplock, delegation, durable, before } = outcome else { return Err(unexpected(outcome)) };
     let before = before.as_deref().cloned();

@@ -202,13 +202,7 @@ impl Server {
 
     /// Begins to open a file, and lets the caller see whether it is parked, and cancel it.
     pub fn begin_open(&self, open: Open) -> PendingOpen {
-        self.begin_open_as(open)
-    }
-
-    /// Begins to open a file for `rpc::client`, which has a type of its own for the answer.
-    #[doc(hidden)]
-    pub fn begin_open_as<T: From<Opened>>(&self, open: Open) -> PendingRequest<T> {
-        self.begin(Wire::Open(open_to(open)), parkable::opened_as)
+        self.begin(Wire::Open(open_to(open)), parkable::opened)
     }
 
     /// Waits until nothing is in the way of an operation through an open (MS-FSA 2.1.4.12); the server does it then. Waits while parked:

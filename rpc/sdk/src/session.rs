@@ -26,7 +26,7 @@ use super::options::ServerOptions;
 use super::pending::{Asker, Table};
 use super::reply::Reply;
 use super::{Attached, CallError, ClientError};
-use crate::outgoing::{Outgoing, StreamKind};
+use crate::outgoing::Outgoing;
 use crate::proto::v1 as pb;
 use crate::proto::v1::request::Command as Wire;
 
@@ -110,7 +110,6 @@ pub(super) struct Session {
     custody_at: Option<Instant>,
     /// The table knows that this server knows what free use is.
     uses_freely: bool,
-    stream_kinds: requests::StreamKinds,
     link: Link,
     trouble: Trouble,
     outbound: Option<mpsc::Sender<pb::AttachWithActionsRequest>>,
@@ -140,13 +139,7 @@ impl Session {
         let Ends { orders, notices, fence, attached, sequences, free, custodian, trouble } = ends;
         let now = Instant::now();
         let (returns, returned) = mpsc::channel(OPENS_PENDING_MAX);
-        let who = Who {
-            server: options.server,
-            incarnation,
-            seen_index: 0,
-            dialer: options.dialer.clone(),
-            stream_kind: StreamKind::Commands,
-        };
+        let who = Who { server: options.server, incarnation, seen_index: 0, dialer: options.dialer.clone() };
         Session {
             link: Link::search(who, options.endpoints.clone(), &trouble),
             trouble,
@@ -166,7 +159,6 @@ impl Session {
             custodian,
             custody_at: None,
             uses_freely: false,
-            stream_kinds: requests::StreamKinds::default(),
             outbound: None,
             last_message: now,
             silence: SILENCE_MIN,
@@ -330,7 +322,6 @@ impl Session {
     /// Looks for a node: the one it is attached to last, or first if it is not to blame.
     fn search(&mut self, why: &str, same_first: bool) {
         let current = self.attached.borrow().as_ref().map(|attached| attached.address.clone());
-        self.stream_kinds.attached = StreamKind::Commands;
         if self.outbound.take().is_some() {
             tracing::info!(server = %self.options.server, reason = why, "detached");
             self.attached.send_replace(None);
@@ -344,20 +335,13 @@ impl Session {
             addresses.sort_by_key(|address| address != target);
         }
         let ServerOptions { server, dialer, .. } = &self.options;
-        let who = Who {
-            server: *server,
-            incarnation: self.incarnation,
-            seen_index: self.seen_index,
-            dialer: dialer.clone(),
-            stream_kind: self.stream_kinds.needed,
-        };
+        let who = Who { server: *server, incarnation: self.incarnation, seen_index: self.seen_index, dialer: dialer.clone() };
         self.link = Link::search(who, addresses, &self.trouble);
     }
 
     /// A node attached the server.
     fn on_up(&mut self, up: Up) {
-        let Up { outbound, kind, inbound, attached } = up;
-        self.stream_kinds.attached = kind;
+        let Up { outbound, inbound, attached } = up;
         tracing::info!(server = %self.options.server, node = %attached.node, address = attached.address, "attached");
         let now = Instant::now();
         let problem = self.trouble.last();

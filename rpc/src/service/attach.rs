@@ -14,7 +14,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
-use super::leases::{Leases, applied_index};
+use super::leases::{Leases, applied_index, of_external_server};
 use super::stopwatch::Stopwatch;
 use crate::convert;
 use crate::limits::{
@@ -22,6 +22,7 @@ use crate::limits::{
     REQUESTS_PER_MESSAGE_MAX,
 };
 use crate::proto::v1 as pb;
+use crate::readiness::require_serving_level;
 use crate::server::access;
 use crate::status;
 
@@ -40,6 +41,7 @@ impl Leases {
         if *self.readiness.drained().borrow() {
             return Err(drained());
         }
+        require_serving_level(&self.coordinator)?;
         let Ok(place) = std::sync::Arc::clone(&self.attached).try_acquire_owned() else {
             return Err(Status::resource_exhausted("too many servers are attached to this node"));
         };
@@ -84,7 +86,7 @@ impl pb::intent_service_server::IntentService for Leases {
         request: tonic::Request<tonic::Streaming<pb::AttachWithIntentsRequest>>,
     ) -> Result<tonic::Response<Self::AttachWithIntentsStream>, Status> {
         let wrapped = |pb::AttachWithIntentsRequest { message, intents }| pb::AttachWithActionsRequest {
-            message,
+            message: message.map(of_external_server),
             intents,
             actions: Vec::new(),
         };

@@ -16,7 +16,7 @@ use crate::convert::{self, BadField};
 use crate::proto::v1 as pb;
 use crate::proto::v1::reply::Result as Answer;
 use crate::proto::v1::request::Command as Wire;
-use crate::readiness::Readiness;
+use crate::readiness::{Readiness, require_serving_level};
 use crate::server::{Activity, ServeOptions, access};
 use crate::status;
 
@@ -46,7 +46,8 @@ impl Leases {
 
     /// Carries out a unary call.
     async fn ask(&self, header: Option<&pb::RequestHeader>, command: Wire) -> Result<(u64, Answer), Status> {
-        let (request, command) = checked(header, &command)?;
+        let (request, command) = checked(header, command)?;
+        require_serving_level(&self.coordinator)?;
         let answered = self.coordinator.submit(request, command).await.map_err(|why| status::unavailable(&why))?;
         Ok(on_wire(&answered))
     }
@@ -58,7 +59,8 @@ impl Leases {
         command: Wire,
         return_when_parked: bool,
     ) -> Result<Patient, Status> {
-        let (request, command) = checked(header, &command)?;
+        let (request, command) = checked(header, command)?;
+        require_serving_level(&self.coordinator)?;
         let sequence = request.id.sequence.get();
         let mut submission = self.coordinator.submit_watched(request, command);
         if submission.parked().await && return_when_parked {
@@ -78,10 +80,26 @@ enum Patient {
 }
 
 /// A unary call's request, checked.
-fn checked(header: Option<&pb::RequestHeader>, command: &Wire) -> Result<(LeaseRequest, Command), Status> {
+fn checked(header: Option<&pb::RequestHeader>, mut command: Wire) -> Result<(LeaseRequest, Command), Status> {
     let request = convert::request_from(header)?;
     access::speaks_for_server(request.id.server)?;
-    Ok((request, convert::command_from(Some(command))?))
+    clear_internal_options(&mut command);
+    Ok((request, convert::command_from(Some(&command))?))
+}
+
+/// Prepares a message that has come on another stream than that of the nodes' own servers.
+pub(super) fn of_external_server(mut message: pb::AttachRequest) -> pb::AttachRequest {
+    for command in message.requests.iter_mut().filter_map(|request| request.command.as_mut()) {
+        clear_internal_options(command);
+    }
+    message
+}
+
+/// An external server has no use for these bits of an open, so its client has set them.
+fn clear_internal_options(command: &mut Wire) {
+    if let Wire::Open(open) = command {
+        open.options &= !lease::INTERNAL_OPTIONS;
+    }
 }
 
 /// An answer, for the wire.
@@ -115,7 +133,7 @@ impl pb::lease_service_server::LeaseService for Leases {
     type AttachStream = ReceiverStream<Result<pb::AttachResponse, Status>>;
 
     async fn attach(&self, request: Request<Streaming<pb::AttachRequest>>) -> Result<Response<Self::AttachStream>, Status> {
-        let wrapped = |message| pb::AttachWithActionsRequest { message: Some(message), intents: Vec::new(), actions: Vec::new() };
+        let wrapped = |message| pb::AttachWithActionsRequest { message: Some(of_external_server(message)), ..Default::default() };
         self.attach_server(request.into_inner().map(move |message| message.map(wrapped)).boxed()).await.map(Response::new)
     }
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 use crate::support::{Cluster, PATIENCE, client, connection, file, key, n, open, start, within};
 use lease::{Caching, ServerId};
 use raft::{Coordinator, NodeId};
-use rpc::client::{Admin, AdminError, LeaseFilter};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::admin_service_client::AdminServiceClient;
+use tenure_sdk::{Admin, AdminError, LeaseFilter};
 use tonic::Code;
 
 /// All leases that a filter lets through, page by page.
@@ -164,24 +164,4 @@ async fn hashes_are_equal_at_equal_indexes_and_a_node_that_is_not_there_is_said_
     let Err(AdminError::Unavailable(why)) = status else { panic!("{status:?}") };
     assert!(why.contains("127.0.0.1:1"), "{why}");
     assert_eq!(NodeId::new(2), n(2));
-}
-
-/// Since when a lease is held is noted from the second level of the rules on. A cluster that is younger itself needs no notes.
-#[tokio::test(flavor = "multi_thread")]
-async fn in_a_new_cluster_no_lease_is_old() {
-    let cluster = Cluster::form_with(1, |config| config.rule_level = 1, |_| {}).await;
-    let (server, _notices) = cluster.server(1, n(1)).await;
-    let session = server.start_session(client(1), connection(1)).await.expect("a session");
-    server.open(open(session, 1, 1, Caching::RWH)).await.expect("granted");
-    let older_than = |age| LeaseFilter { older_than: Some(age), ..LeaseFilter::default() };
-    assert_eq!(all(&cluster.admin(), &older_than(Duration::from_secs(8 * 3600)), 10).await, []);
-    // Log time goes on with what is entered.
-    within("a cluster that is older", async {
-        while cluster.admin().leases(&older_than(Duration::from_millis(1)), 10, "").await.is_ok() {
-            server.open(open(session, 2, 2, Caching::RWH)).await.expect("granted");
-        }
-    })
-    .await;
-    let refused = cluster.admin().leases(&older_than(Duration::from_millis(1)), 10, "").await;
-    assert!(matches!(&refused, Err(AdminError::Refused(why)) if why.contains("follows the first")), "{refused:?}");
 }

@@ -2,11 +2,11 @@
 
 use crate::support::{Cluster, READ_WRITE, client, connection, key, n, within};
 use lease::SessionId;
-use rpc::client::{CallError, Notice, Notices, Server};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::delivery::What;
 use rpc::proto::v1::reply::Result as Answer;
 use rpc::proto::v1::request::Command;
+use tenure_sdk::{CallError, Notice, Notices, Server};
 
 /// Requests that may be without an answer here.
 const ASKED_MAX: usize = 8;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use lease::{Caching, ServerId};
 use raft::NodeId;
-use rpc::client::{Admin, AdminError, LeaseFilter, Server, ServerOptions};
 use rpc::{Connection, Dialer};
+use tenure_sdk::{Admin, AdminError, LeaseFilter, Server, ServerOptions};
 use tokio::io::{duplex, join};
 use tokio::net::{TcpListener, TcpStream};
 

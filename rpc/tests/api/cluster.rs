@@ -2,7 +2,7 @@
 
 use crate::support::{Cluster, client, connection, key, n, next_break, open, within};
 use lease::Caching;
-use rpc::client::{CallError, Notice};
+use tenure_sdk::{CallError, Notice};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lease_is_granted_broken_and_acknowledged_across_nodes() {

@@ -2,7 +2,7 @@
 
 use crate::support::{Cluster, client, connection, file, n, open, within};
 use lease::{Caching, Open, Rejection};
-use rpc::client::{CallError, Deletion, Notice, Notices};
+use tenure_sdk::{CallError, Deletion, Notice, Notices};
 
 async fn next_deletion(notices: &mut Notices) -> Deletion {
     within("a deletion", async {

@@ -330,14 +330,14 @@ async fn a_stopped_node_ends_its_streams_with_a_reason() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_finds_no_node_says_which_it_tried_and_what_was_wrong() {
-    let mut options = rpc::client::ServerOptions::new(lease::ServerId::new(1), ["127.0.0.1:1"]);
+    let mut options = tenure_sdk::ServerOptions::new(lease::ServerId::new(1), ["127.0.0.1:1"]);
     options.call_timeout = Duration::from_millis(200);
-    let Err(rpc::client::ClientError::Unavailable(why)) = rpc::client::Server::start(options.clone()).await else {
+    let Err(tenure_sdk::ClientError::Unavailable(why)) = tenure_sdk::Server::start(options.clone()).await else {
         panic!("nobody listens there")
     };
     assert!(why.contains("127.0.0.1:1") && why.contains("onnection refused"), "{why}");
     options.renew_every = options.ttl;
-    let Err(rpc::client::ClientError::Options(why)) = rpc::client::Server::start(options).await else { panic!("it cannot work") };
+    let Err(tenure_sdk::ClientError::Options(why)) = tenure_sdk::Server::start(options).await else { panic!("it cannot work") };
     assert_eq!(why, "renew_every (5s) must be more than 0 and at most a third of ttl (5s)");
 }
 
@@ -345,7 +345,7 @@ async fn a_server_that_finds_no_node_says_which_it_tried_and_what_was_wrong() {
 async fn a_node_without_a_cluster_says_so_and_that_it_is_unavailable() {
     let brief = |config: &mut raft::Config| config.request_timeout = Duration::from_secs(2);
     let alone = crate::support::start(n(9), brief, |_| {}).await;
-    let admin = rpc::client::Admin::new([alone.address.clone()], Duration::from_secs(5));
+    let admin = tenure_sdk::Admin::new([alone.address.clone()], Duration::from_secs(5));
     let status = admin.status().await.expect("a node knows itself");
     assert_eq!((status.formed, status.node, status.leader, status.members.len()), (false, 9, None, 0));
     let mut client = LeaseServiceClient::connect(format!("http://{}", alone.address)).await.expect("it listens");

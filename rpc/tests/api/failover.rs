@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use crate::support::{Cluster, PATIENCE, client, connection, key, n, next_break, open, start, until, within};
 use futures::FutureExt as _;
 use lease::{Caching, Rejection, ServerId};
-use rpc::client::{CallError, Fence, Notice, Notices, Server, ServerOptions};
+use tenure_sdk::{CallError, Fence, Notice, Notices, Server, ServerOptions};
 
 /// How long the server lives that is to be fenced.
 const TTL: Duration = Duration::from_secs(8);

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use lease::{Caching, OpenId, Operation, SessionId};
-use rpc::client::Server;
 use rpc::proto::v1::FreeUseKind;
+use tenure_sdk::Server;
 
 use crate::support::{Cluster, client, connection, file, n, open, within};
 

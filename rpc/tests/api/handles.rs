@@ -8,7 +8,7 @@ use lease::{
     Caching, CreateGuid, Durable, DurableRequest, LeaseRequest, Open, OpenId, Operation, Reconnect, Rejection, SessionId, ShareId,
     ShareSettings,
 };
-use rpc::client::{CallError, Server};
+use tenure_sdk::{CallError, Server};
 
 fn guid() -> CreateGuid {
     CreateGuid::from_u128(0xaa)

@@ -2,8 +2,8 @@
 
 use crate::support::{Cluster, client, connection, file, n, open, within};
 use lease::{ByteRange, Caching, Lock, LockSequence, OpenId, Operation, RangeLock, Rejection, SessionId, Unlock};
-use rpc::client::{Admin, CallError, LockFilter, Server};
 use rpc::proto::v1 as pb;
+use tenure_sdk::{Admin, CallError, LockFilter, Server};
 
 /// A session of this client and an open of file 1.
 async fn seat(server: &Server, number: u64) -> (SessionId, OpenId) {

@@ -7,7 +7,7 @@ use lease::{
     ByteRange, Caching, Delegation, ForeignAccess, NfsClient, NfsLock, NfsOwner, NfsOwnerId, NfsUnlock, Open, Operation, RangeLock,
     Recall, Rejection, VolumeId,
 };
-use rpc::client::{CallError, LockFilter, Notice, Notices};
+use tenure_sdk::{CallError, LockFilter, Notice, Notices};
 
 fn owner(number: u128) -> NfsOwner {
     NfsOwner { client: NfsClient::from_u128(number), owner: NfsOwnerId::from_u128(7) }

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use crate::support::{Cluster, PATIENCE, client, connection, key, n, next_break, open, within};
 use lease::{Caching, Rejection};
-use rpc::client::{Admin, AdminError, CallError, Notice, Notices};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::admin_service_client::AdminServiceClient;
 use rpc::proto::v1::lease_service_client::LeaseServiceClient;
+use tenure_sdk::{Admin, AdminError, CallError, Notice, Notices};
 use tonic::Code;
 
 /// The next connection that is to be dropped.
-async fn next_evicted(notices: &mut Notices) -> rpc::client::Evicted {
+async fn next_evicted(notices: &mut Notices) -> tenure_sdk::Evicted {
     within("an eviction", async {
         loop {
             if let Some(Notice::Evicted { evicted, .. }) = notices.recv().await {

@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use lease::ServerId;
-use rpc::client::{Fence, Server, ServerOptions};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::lease_service_server::{LeaseService, LeaseServiceServer};
+use tenure_sdk::{Fence, Server, ServerOptions};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use crate::support::{Cluster, client, connection, key, n, open, within};
 use lease::{Access, Caching, Disposition, Open};
-use rpc::client::{Notice, Server};
+use tenure_sdk::{Notice, Server};
 
 /// More than the client keeps for its consumer.
 const FILES: u128 = 4300;
@@ -57,21 +57,12 @@ async fn breaks_that_nobody_takes_hold_nothing_up_and_all_come_in_the_end() {
 
     let mut broken = BTreeSet::new();
     while broken.len() < FILES as usize {
-        match within("a notice", notices.recv()).await.expect("the life goes on") {
-            Notice::Break { notice, .. } => {
-                assert_eq!((notice.from, notice.into), (Caching::R, Caching::None));
-                assert!(broken.insert(notice.key), "{} was told twice", notice.key);
-            }
-            Notice::Attached(_) | Notice::Detached { .. } => {}
-            other @ (Notice::Revoked { .. }
-            | Notice::OplockBreak { .. }
-            | Notice::OplockRevoked { .. }
-            | Notice::Recall { .. }
-            | Notice::DelegationRevoked { .. }
-            | Notice::Delete { .. }
-            | Notice::Evicted { .. }
-            | Notice::Answer(_)
-            | Notice::Fenced) => panic!("{other:?}"),
+        let told = within("a notice", notices.recv()).await.expect("the life goes on");
+        if let Notice::Break { notice, .. } = told {
+            assert_eq!((notice.from, notice.into), (Caching::R, Caching::None));
+            assert!(broken.insert(notice.key), "{} was told twice", notice.key);
+        } else {
+            assert!(matches!(told, Notice::Attached(_) | Notice::Detached { .. }), "{told:?}");
         }
     }
     assert_eq!((broken.first(), broken.last()), (Some(&key(0)), Some(&key(FILES - 1))));

@@ -9,8 +9,8 @@ use lease::{
     SessionId, Share, VolumeId,
 };
 use raft::{ClusterId, Config, Coordinator, Member, NodeId, Store};
-use rpc::client::{Admin, Notice, Notices, Server, ServerOptions};
 use rpc::{PeerOptions, PeerTransport, ServeOptions, serve};
+use tenure_sdk::{Admin, Notice, Notices, Server, ServerOptions};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -65,6 +65,11 @@ impl Cluster {
         let members = cluster.nodes.iter().map(|(node, running)| (*node, Member { address: running.address.clone() })).collect();
         cluster.nodes[&n(1)].coordinator.form(members).await.expect("a cluster of empty nodes is formed");
         cluster.leader().await;
+        for node in cluster.nodes.values() {
+            let coordinator = &node.coordinator;
+            let has_risen = || coordinator.progress().borrow().rule_level == coordinator.config().rule_level;
+            until("the rule level", || has_risen().then_some(())).await;
+        }
         cluster
     }
 
@@ -203,19 +208,10 @@ pub(crate) async fn within<T>(what: &str, future: impl Future<Output = T>) -> T 
 pub(crate) async fn next_break(notices: &mut Notices) -> lease::Break {
     within("a break", async {
         loop {
-            match notices.recv().await.expect("the life goes on") {
-                Notice::Break { notice, .. } => return notice,
-                Notice::Attached(_)
-                | Notice::Detached { .. }
-                | Notice::Revoked { .. }
-                | Notice::OplockBreak { .. }
-                | Notice::OplockRevoked { .. }
-                | Notice::Recall { .. }
-                | Notice::DelegationRevoked { .. }
-                | Notice::Delete { .. }
-                | Notice::Evicted { .. }
-                | Notice::Answer(_) => {}
-                Notice::Fenced => panic!("fenced"),
+            let notice = notices.recv().await.expect("the life goes on");
+            assert_ne!(notice, Notice::Fenced);
+            if let Notice::Break { notice, .. } = notice {
+                return notice;
             }
         }
     })

@@ -6,13 +6,13 @@ use rpc::proto::v1::lease_service_client::LeaseServiceClient;
 use tonic::transport::Channel;
 
 /// A script of server 1, in its first life.
-struct Script {
+pub(crate) struct Script {
     nodes: Vec<LeaseServiceClient<Channel>>,
     sequence: u64,
 }
 
 impl Script {
-    async fn new(cluster: &Cluster) -> Script {
+    pub(crate) async fn new(cluster: &Cluster) -> Script {
         let mut nodes = Vec::new();
         for node in cluster.nodes.values() {
             nodes.push(LeaseServiceClient::connect(format!("http://{}", node.address)).await.expect("the node listens"));
@@ -21,7 +21,7 @@ impl Script {
     }
 
     /// The next request, and the node that it goes to.
-    fn next(&mut self) -> (LeaseServiceClient<Channel>, Option<pb::RequestHeader>) {
+    pub(crate) fn next(&mut self) -> (LeaseServiceClient<Channel>, Option<pb::RequestHeader>) {
         self.sequence += 1;
         let header = pb::RequestHeader {
             server: 1,

@@ -38,20 +38,13 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
             link.encode_error(&unparsed, is_311, out);
             return Ok(NtStatus::STOPPED_ON_SYMLINK);
         }
-        Err(Refused::DoneBefore) => answer_as_done(context, out),
-        Err(Refused::With(status)) => {
-            if !context.may_be_repeat_without_key() || !Box::pin(repeats::has_removed_name(context, message, status)).await? {
-                return Err(status);
-            }
-            answer_as_done(context, out);
+        Err(Refused::DoneBefore) => {
+            context.relate_as_done();
+            without_file(FileId::default()).encode(out);
         }
+        Err(Refused::With(status)) => return Err(status),
     }
     Ok(NtStatus::SUCCESS)
-}
-
-fn answer_as_done(context: &mut Context, out: &mut Vec<u8>) {
-    context.relate_as_done();
-    without_file(FileId::default()).encode(out);
 }
 
 /// The share as this request sees it. It also notes the kind of the client, and whether the request
@@ -154,7 +147,7 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
             .inspect_err(|error| tracing::debug!(%error, "cannot read the mode and the owners for a CREATE response"))
             .ok()
             .map(|(attributes, _)| attributes.context()),
-        Some(query) => Box::pin(apple::answer(context, share, query)).await,
+        Some(query) => apple::answer(context, share, query),
         None => None,
     };
     Ok((created, request, extension))

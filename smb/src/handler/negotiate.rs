@@ -8,7 +8,6 @@ use lease::ClientGuid;
 use rand::RngExt as _;
 
 use super::{Answer, malformed};
-use crate::auth;
 use crate::connection::{Connection, Negotiated};
 use crate::crypto::{Cipher, SigningAlgorithm};
 use crate::life::Life;
@@ -19,6 +18,7 @@ use crate::wire::negotiate::{
 };
 use crate::wire::smb1::Smb1Negotiate;
 use crate::wire::{Command, FileTime, Header, HeaderFlags, NtStatus, Target, WireError, posix};
+use identity::auth;
 
 /// What is spoken, from the best on. 2.0.2 has no leases, and is spoken without any.
 const DIALECTS: [Dialect; 5] = [Dialect::SMB_3_1_1, Dialect::SMB_3_0_2, Dialect::SMB_3_0, Dialect::SMB_2_1, Dialect::SMB_2_0_2];
@@ -49,8 +49,7 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     let dialect = best(&request.dialects).filter(|dialect| dialect.0 >= lowest).ok_or(NtStatus::NOT_SUPPORTED)?;
     let wants_channels = request.capabilities.contains(Capabilities::MULTI_CHANNEL) && context.life.pool.may_offer_channels();
     let (cipher, signing, mut contexts) = settle(dialect, &request, wants_channels)?;
-    let is_offered = dialect == Dialect::SMB_3_1_1 && request.contexts.contains(&posix::negotiate_context());
-    let posix = is_offered && context.life.service.has_unix_files();
+    let posix = dialect == Dialect::SMB_3_1_1 && request.contexts.contains(&posix::negotiate_context());
     contexts.extend(posix.then(posix::negotiate_context));
     let connection = Arc::clone(&context.connection);
     let is_nameless = dialect == Dialect::SMB_2_0_2 && request.client_guid == ClientGuid::default();

@@ -60,9 +60,6 @@ async fn answer_with_loan(context: &mut Context, id: OpenId, seal: Option<Seal>,
 /// None if the table has no stranded open of this client with that id.
 async fn borrow(context: &mut Context, id: OpenId, seal: Option<Seal>) -> Result<Option<Arc<Open>>, NtStatus> {
     let service = Arc::clone(&context.life.service);
-    if !service.strands_opens() {
-        return Ok(None);
-    }
     let tree = context.tree()?;
     let share = tree.share()?;
     match service.old_handle(context.session()?.id, id).await.map_err(status)? {

@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use files::{RepeatedChange, Share, SmbPath};
 
-use super::{malformed, names};
-use crate::ntstatus::status;
+use super::names;
 use crate::request::Context;
 use crate::wire::close::CloseResponse;
 use crate::wire::create::{CreateDisposition, CreateOptions, CreateRequest};
@@ -47,31 +46,6 @@ pub(super) async fn note_created(context: &mut Context, share: &Share, request: 
     {
         tracing::debug!(?status, "cannot end the record of the last change in a new entry's folder");
     }
-}
-
-/// True if a CREATE has `failed` only because an earlier try of its compound has removed the name.
-pub(super) async fn has_removed_name(context: &mut Context, message: &[u8], failed: NtStatus) -> Result<bool, NtStatus> {
-    let request = CreateRequest::decode(message).map_err(malformed)?;
-    let is_missing = [NtStatus::OBJECT_NAME_NOT_FOUND, NtStatus::DELETE_PENDING].contains(&failed);
-    // A fenced mount reports existing files as missing, so its answer proves no removal.
-    let is_certain = context.share().is_some_and(|share| context.as_outage(&share, failed) == failed);
-    match change_of(context, &request).filter(|_| is_missing && is_certain && request.contexts.timewarp.is_none()) {
-        Some(RepeatedChange::Rename(..)) if failed == NtStatus::DELETE_PENDING => Ok(false),
-        Some(RepeatedChange::Link(..)) | None => Ok(false),
-        Some(change) => is_made(context, change).await,
-    }
-}
-
-/// True if a SET_INFO has found a name taken only because its earlier try has made that link.
-pub(super) async fn has_linked(context: &mut Context, file: SmbPath, request: &SetInfoRequest<'_>) -> Result<bool, NtStatus> {
-    match new_path(context, request).filter(|_| request.class == FileClass::Link.code()) {
-        Some(new) => is_made(context, RepeatedChange::Link(file, new)).await,
-        None => Ok(false),
-    }
-}
-
-async fn is_made(context: &mut Context, change: RepeatedChange) -> Result<bool, NtStatus> {
-    context.tree()?.share()?.has_made(&mut context.caller()?, change).await.map_err(status)
 }
 
 /// The deletion, rename or link that a compound with this CREATE asks for.

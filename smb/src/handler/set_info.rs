@@ -8,7 +8,7 @@ use std::sync::Arc;
 use files::Caller;
 
 use super::query_info::filesystem::SECTOR_BYTES;
-use super::{Answer, extended, malformed, repeats, transfer};
+use super::{Answer, extended, malformed, transfer};
 use crate::ntstatus::status;
 use crate::open::{MODE_SETTABLE, Open};
 use crate::request::Context;
@@ -40,11 +40,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     match InfoType::from_code(request.info_type).ok_or(NtStatus::INVALID_PARAMETER)? {
         InfoType::File => {
             let session = Arc::clone(context.session()?);
-            let set = file(&mut context.caller()?, &session, &open, request.class, request.data).await;
-            let may_be_done = set == Err(NtStatus::OBJECT_NAME_COLLISION) && context.may_be_repeat_without_key();
-            if !may_be_done || !Box::pin(repeats::has_linked(context, open.path(), &request)).await? {
-                set?;
-            }
+            file(&mut context.caller()?, &session, &open, request.class, request.data).await?;
         }
         InfoType::Security => {
             let parts = SecurityInformation::from_bits_retain(request.additional);

@@ -60,9 +60,7 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
     if let Addressed::Sync { tree_id, .. } = &mut context.header.target {
         *tree_id = tree.id;
     }
-    if let Ok(share) = tree.share()
-        && context.life.service.strands_opens()
-    {
+    if let Ok(share) = tree.share() {
         tokio::spawn(note_return(Arc::clone(&context.life.service), session.id, share.config().share));
     }
     body.encode(out);
@@ -109,8 +107,7 @@ async fn connect_to_disk(
     let mut capabilities = ShareCapabilities::empty();
     // With this capability Linux reconnects all its opens at once after a failover, so it can get
     // them early. Windows would write through instead, and a Mac would give up its leases.
-    let opens_early_for_linux =
-        config.early_answers && context.connection.has_negotiated_posix() && context.life.service.strands_opens();
+    let opens_early_for_linux = config.early_answers && context.connection.has_negotiated_posix();
     capabilities.set(ShareCapabilities::CONTINUOUS_AVAILABILITY, config.continuously_available || opens_early_for_linux);
     capabilities.set(ShareCapabilities::SCALEOUT, config.scale_out);
     let has_witness = context.life.config.witness.is_some() && context.connection.is_3x();

@@ -177,7 +177,7 @@ impl Life {
         if !self.tell(notice.to.connection, message, acknowledged) {
             let (service, notice) = (Arc::clone(&self.service), notice.clone());
             tokio::spawn(async move { service.report_undeliverable(&notice).await });
-        } else if acknowledged.is_some() && self.service.strands_opens() && !self.knows((notice.client, notice.key)) {
+        } else if acknowledged.is_some() && !self.knows((notice.client, notice.key)) {
             // This node has no open under the lease, so the open is stranded, or has just been closed.
             self.vouch_until_delivered(notice.to.connection, notice.client);
         }
@@ -236,12 +236,8 @@ impl Life {
         }
         // No other connection can carry an oplock's break. So this connection counts as lost, and
         // its opens close or wait for their client.
-        if self.service.strands_opens() {
-            // A second report of the connection's end could overtake its handover.
-            self.connections_of(notice.to.connection).iter().for_each(|connection| connection.end());
-        } else {
-            self.end_connection(notice.to.connection);
-        }
+        // A second report of the connection's end could overtake its handover.
+        self.connections_of(notice.to.connection).iter().for_each(|connection| connection.end());
     }
 
     /// Drops a connection with all that its sessions have, or has the table know that it is gone. Does not wait: the notice that the life is

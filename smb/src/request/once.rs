@@ -38,7 +38,7 @@ pub(super) struct Records {
 impl Context {
     /// True if the client's changes of names get keys.
     pub(crate) fn has_request_keys(&self) -> bool {
-        self.repeating_client().is_some() && self.life.service.has_request_keys()
+        self.repeating_client().is_some()
     }
 
     /// Begins the change that this compound asks for. True if an earlier try has made it.

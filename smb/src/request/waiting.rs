@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use files::budget::Memory;
-use files::{LinkFollower, LinkView, Open, Origin, Purpose, RepeatingClient, Share, SmbPath, TooManyWaiting, Waiter};
+use files::{LinkView, Open, Origin, Purpose, RepeatingClient, Share, SmbPath, TooManyWaiting, Waiter};
 use lease::OpenId;
 use tokio_util::sync::CancellationToken;
 
@@ -103,8 +103,7 @@ impl Waiter for Context {
         } else {
             self.session.as_ref().map_or(ClientKind::Library, |session| session.client_traits.kind())
         };
-        let view = kind.link_view();
-        if self.life.service.follows_links() { view } else { LinkView { follower: LinkFollower::Client, ..view } }
+        kind.link_view()
     }
 
     fn is_saving(&self, path: &SmbPath) -> bool {
@@ -119,7 +118,7 @@ impl Waiter for Context {
 
     fn repeating_client(&self) -> Option<RepeatingClient> {
         let session = self.session.as_ref()?;
-        let repeats = self.connection.has_negotiated_posix() || self.is_mac() && self.life.service.has_request_keys();
+        let repeats = self.connection.has_negotiated_posix() || self.is_mac();
         repeats.then(|| RepeatingClient { guid: session.client, previous: session.previous.get().copied() })
     }
 

@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use fuzz_input::Dice;
-use smb::wire::create::CreateResponse;
-use smb::wire::frame::{MESSAGE_LENGTH_MAX, PREFIX_LENGTH, link, message_length, prefix};
-use smb::wire::header::UNSOLICITED;
-use smb::wire::oplock_break::BreakNotification;
-use smb::wire::{Command, FileId, Header, HeaderFlags, NtStatus, Target};
+use smb_wire::wire::create::CreateResponse;
+use smb_wire::wire::frame::{MESSAGE_LENGTH_MAX, PREFIX_LENGTH, link, message_length, prefix};
+use smb_wire::wire::header::UNSOLICITED;
+use smb_wire::wire::oplock_break::BreakNotification;
+use smb_wire::wire::{Command, FileId, Header, HeaderFlags, NtStatus, Target};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -183,7 +183,7 @@ impl Peer {
             let Ok(message) = timeout(ANSWER, self.receive()).await else { return Ok(()) };
             let message = message?;
             let mut last = None;
-            for element in smb::wire::frame::elements(&message) {
+            for element in smb_wire::wire::frame::elements(&message) {
                 let (header, element) = element.expect("what the server sends can be read");
                 self.learn(&header, element);
                 last = Some((header.message_id, header.status));

@@ -1,13 +1,13 @@
 //! What arrives, without a socket: every decoder, the tokens of a logon, and frames in sequence through what checks them.
 
 use fuzz_input::Dice;
-use smb::auth::{Acceptor, ServerNames, Users};
-use smb::crypto::{Cipher, EncryptionKeys, KeySchedule, Opener, PreauthHash, Sealer, SessionKeys};
-use smb::inbound::{Arrival, Inbound, Phase, Seals, Violation};
-use smb::wire::frame::link;
-use smb::wire::header::HEADER_LENGTH;
-use smb::wire::negotiate::NegotiateRequest;
-use smb::wire::{Command, Header, HeaderFlags, NtStatus, Target};
+use identity::auth::{Acceptor, ServerNames, Users};
+use smb_wire::crypto::{Cipher, EncryptionKeys, KeySchedule, Opener, PreauthHash, Sealer, SessionKeys};
+use smb_wire::inbound::{Arrival, Inbound, Phase, Seals, Violation};
+use smb_wire::wire::frame::link;
+use smb_wire::wire::header::HEADER_LENGTH;
+use smb_wire::wire::negotiate::NegotiateRequest;
+use smb_wire::wire::{Command, Header, HeaderFlags, NtStatus, Target};
 
 use super::reading::{as_every_payload, as_everything};
 

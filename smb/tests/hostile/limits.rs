@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use lease::{ClientGuid, LeaseKey};
 use smb::client::{Client, ClientError, Handle};
-use smb::wire::{Command, Header, NtStatus};
 use smb::{Limits, Refusal};
+use smb_wire::wire::{Command, Header, NtStatus};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;

@@ -1,12 +1,12 @@
 //! What is malformed, out of order or another's gets the error that is specified, or ends the connection (MS-SMB2 3.3.5.2 to 3.3.5.8,
 //! 3.3.5.15.12).
 
-use smb::crypto::{EncryptionKeys, KeySchedule, Sealer, SessionKeys, Signer, SigningAlgorithm};
-use smb::wire::close::{CloseFlags, CloseRequest};
-use smb::wire::ioctl::{IS_FSCTL, IoctlRequest, ValidateNegotiateRequest, codes};
-use smb::wire::negotiate::{Dialect, NegotiateContext, contexts};
-use smb::wire::{Command, FileId, NtStatus};
 use smb::{Limits, Refusal};
+use smb_wire::crypto::{EncryptionKeys, KeySchedule, Sealer, SessionKeys, Signer, SigningAlgorithm};
+use smb_wire::wire::close::{CloseFlags, CloseRequest};
+use smb_wire::wire::ioctl::{IS_FSCTL, IoctlRequest, ValidateNegotiateRequest, codes};
+use smb_wire::wire::negotiate::{Dialect, NegotiateContext, contexts};
+use smb_wire::wire::{Command, FileId, NtStatus};
 
 use super::peer::{FLAGS_AT, Peer, RELATED, negotiate};
 use super::stage::Stage;
@@ -194,9 +194,9 @@ async fn a_negotiate_that_makes_no_sense_is_refused_and_may_come_again() {
 }
 
 fn smb_negotiate(
-    good: &smb::wire::negotiate::NegotiateRequest,
-    change: impl FnOnce(&mut smb::wire::negotiate::NegotiateRequest),
-) -> smb::wire::negotiate::NegotiateRequest {
+    good: &smb_wire::wire::negotiate::NegotiateRequest,
+    change: impl FnOnce(&mut smb_wire::wire::negotiate::NegotiateRequest),
+) -> smb_wire::wire::negotiate::NegotiateRequest {
     let mut request = good.clone();
     change(&mut request);
     request

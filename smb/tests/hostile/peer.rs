@@ -1,15 +1,17 @@
 //! A client that says what it should not, one message at a time.
 
-use smb::wire::change_notify::{ChangeNotifyFlags, ChangeNotifyRequest, CompletionFilter};
-use smb::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest, CreateResponse, FileAttributes, ShareAccess};
-use smb::wire::frame::{MESSAGE_LENGTH_MAX, PREFIX_LENGTH, message_length, prefix};
-use smb::wire::negotiate::{Capabilities, Dialect, HashAlgorithm, NegotiateContext, NegotiateRequest, SecurityMode};
-use smb::wire::read::{ReadFlags, ReadRequest};
-use smb::wire::session_setup::{SessionSetupFlags, SessionSetupRequest};
-use smb::wire::simple::Empty;
-use smb::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
-use smb::wire::write::{WriteFlags, WriteRequest};
-use smb::wire::{Command, FileId, Header, HeaderFlags, NtStatus, Target};
+use smb_wire::wire::change_notify::{ChangeNotifyFlags, ChangeNotifyRequest, CompletionFilter};
+use smb_wire::wire::create::{
+    AccessMask, CreateDisposition, CreateOptions, CreateRequest, CreateResponse, FileAttributes, ShareAccess,
+};
+use smb_wire::wire::frame::{MESSAGE_LENGTH_MAX, PREFIX_LENGTH, message_length, prefix};
+use smb_wire::wire::negotiate::{Capabilities, Dialect, HashAlgorithm, NegotiateContext, NegotiateRequest, SecurityMode};
+use smb_wire::wire::read::{ReadFlags, ReadRequest};
+use smb_wire::wire::session_setup::{SessionSetupFlags, SessionSetupRequest};
+use smb_wire::wire::simple::Empty;
+use smb_wire::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
+use smb_wire::wire::write::{WriteFlags, WriteRequest};
+use smb_wire::wire::{Command, FileId, Header, HeaderFlags, NtStatus, Target};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -293,6 +295,6 @@ pub(crate) fn create(name: &str, options: CreateOptions) -> CreateRequest<'stati
         disposition: Some(CreateDisposition::OpenIf),
         options,
         name: name.to_owned(),
-        contexts: smb::wire::create::CreateContexts::default(),
+        contexts: smb_wire::wire::create::CreateContexts::default(),
     }
 }

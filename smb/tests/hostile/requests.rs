@@ -2,25 +2,27 @@
 
 use fuzz_input::Dice;
 use lease::{ClientGuid, CreateGuid, LeaseKey};
-use smb::wire::change_notify::{ChangeNotifyFlags, ChangeNotifyRequest, CompletionFilter};
-use smb::wire::close::{CloseFlags, CloseRequest};
-use smb::wire::create::contexts::{DurableFlags, DurableReconnectV2, DurableRequestV2};
-use smb::wire::create::{AccessMask, CreateContexts, CreateDisposition, CreateOptions, CreateRequest, FileAttributes, ShareAccess};
-use smb::wire::flush::FlushRequest;
-use smb::wire::ioctl::IoctlRequest;
-use smb::wire::lease_context::{LeaseContext, LeaseContextV2, LeaseFlags};
-use smb::wire::lock::{LockElement, LockFlags, LockRequest};
-use smb::wire::negotiate::{Capabilities, Dialect, HashAlgorithm, NegotiateContext, NegotiateRequest, SecurityMode};
-use smb::wire::oplock_break::{BreakNotification, LeaseAck, OplockBreak};
-use smb::wire::query_directory::{QueryDirectoryFlags, QueryDirectoryRequest};
-use smb::wire::query_info::{QueryInfoFlags, QueryInfoRequest};
-use smb::wire::read::{ReadFlags, ReadRequest};
-use smb::wire::session_setup::{SessionSetupFlags, SessionSetupRequest};
-use smb::wire::set_info::SetInfoRequest;
-use smb::wire::simple::Empty;
-use smb::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
-use smb::wire::write::{WriteFlags, WriteRequest};
-use smb::wire::{Command, FileId, text};
+use smb_wire::wire::change_notify::{ChangeNotifyFlags, ChangeNotifyRequest, CompletionFilter};
+use smb_wire::wire::close::{CloseFlags, CloseRequest};
+use smb_wire::wire::create::contexts::{DurableFlags, DurableReconnectV2, DurableRequestV2};
+use smb_wire::wire::create::{
+    AccessMask, CreateContexts, CreateDisposition, CreateOptions, CreateRequest, FileAttributes, ShareAccess,
+};
+use smb_wire::wire::flush::FlushRequest;
+use smb_wire::wire::ioctl::IoctlRequest;
+use smb_wire::wire::lease_context::{LeaseContext, LeaseContextV2, LeaseFlags};
+use smb_wire::wire::lock::{LockElement, LockFlags, LockRequest};
+use smb_wire::wire::negotiate::{Capabilities, Dialect, HashAlgorithm, NegotiateContext, NegotiateRequest, SecurityMode};
+use smb_wire::wire::oplock_break::{BreakNotification, LeaseAck, OplockBreak};
+use smb_wire::wire::query_directory::{QueryDirectoryFlags, QueryDirectoryRequest};
+use smb_wire::wire::query_info::{QueryInfoFlags, QueryInfoRequest};
+use smb_wire::wire::read::{ReadFlags, ReadRequest};
+use smb_wire::wire::session_setup::{SessionSetupFlags, SessionSetupRequest};
+use smb_wire::wire::set_info::SetInfoRequest;
+use smb_wire::wire::simple::Empty;
+use smb_wire::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
+use smb_wire::wire::write::{WriteFlags, WriteRequest};
+use smb_wire::wire::{Command, FileId, text};
 
 use super::super::stage::SHARE;
 use super::State;

@@ -4,14 +4,15 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use files::ShareConfig;
+use identity::auth::{Users, nt_hash};
 use lease::{ClientGuid, ServerId, ShareId, VolumeId};
 use raft::{ClusterId, Config, Coordinator, Member, NodeId, Store};
-use rpc::client::ServerOptions;
 use rpc::{NearTable, PeerOptions, PeerTransport, ServeOptions, serve};
-use smb::auth::{Users, nt_hash};
 use smb::client::Client;
-use smb::{Figures, Limits, ShareConfig, SmbServer};
+use smb::{Figures, Limits, SmbServer};
 use tempfile::{NamedTempFile, TempDir};
+use tenure_sdk::ServerOptions;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -86,12 +87,13 @@ impl Stage {
         std::fs::write(file.path(), users).expect("it is written");
         let users = Users::load(file.path()).expect("a user");
         let shared = (users.clone(), file);
-        let near = Some(NearTable::new(coordinator.clone()));
+        let near = NearTable::new(coordinator.clone());
         let address_any = SocketAddr::from(([127, 0, 0, 1], 0));
         let mut all = vec![share, always];
         change(&mut all);
-        let config = smb::Config { shares: all, limits, test_runner, users, near, ..smb::Config::new(address_any) };
-        let server = SmbServer::start(config, ServerOptions::new(ServerId::new(1), [address])).await.expect("the front end starts");
+        let config = smb::Config { shares: all, limits, test_runner, users, ..smb::Config::new(address_any) };
+        let server =
+            SmbServer::start_alone(config, ServerOptions::new(ServerId::new(1), [address]), near).expect("the front end starts");
         let mut stage = Stage { server, coordinator, shutdown, serving, folder, users: shared, tasks: 0 };
         let begun = Instant::now();
         while Client::connect(stage.address(), ClientGuid::from_u128(1), SHARE, None).await.is_err() {

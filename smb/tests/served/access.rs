@@ -1,9 +1,9 @@
 //! Who may do what with a file, as a client sees it.
 
-use smb::wire::FileId;
-use smb::wire::NtStatus;
-use smb::wire::create::{AccessMask, CreateContexts, CreateDisposition, CreateOptions, CreateRequest};
-use smb::wire::info::InfoType;
+use smb_wire::wire::FileId;
+use smb_wire::wire::NtStatus;
+use smb_wire::wire::create::{AccessMask, CreateContexts, CreateDisposition, CreateOptions, CreateRequest};
+use smb_wire::wire::info::InfoType;
 
 use super::client::{LINK, RENAME};
 use super::peer::{Peer, create};

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use smb::Limits;
-use smb::files::{Attributes, SmbPath, Volume};
-use smb::wire::NtStatus;
-use smb::wire::create::CreateOptions;
-use smb::wire::info::InfoType;
-use smb::wire::ioctl::{Chunk, codes};
+use smb_wire::wire::NtStatus;
+use smb_wire::wire::create::CreateOptions;
+use smb_wire::wire::info::InfoType;
+use smb_wire::wire::ioctl::{Chunk, codes};
+use storage::{Attributes, SmbPath, Volume};
 
 use super::client::LINK;
 use super::peer::{Peer, create};

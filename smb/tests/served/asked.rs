@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 use lease::{Caching, CreateGuid, LeaseKey, OPLOCK_LEVEL_LEASE};
 use smb::Limits;
-use smb::wire::FileId;
-use smb::wire::NtStatus;
-use smb::wire::create::contexts::{DurableFlags, DurableRequestV2};
-use smb::wire::create::{AccessMask, CreateContexts, CreateDisposition, CreateOptions, CreateRequest};
-use smb::wire::info::InfoType;
-use smb::wire::lease_context::{LeaseContext, LeaseContextV2, LeaseFlags};
+use smb_wire::wire::FileId;
+use smb_wire::wire::NtStatus;
+use smb_wire::wire::create::contexts::{DurableFlags, DurableRequestV2};
+use smb_wire::wire::create::{AccessMask, CreateContexts, CreateDisposition, CreateOptions, CreateRequest};
+use smb_wire::wire::info::InfoType;
+use smb_wire::wire::lease_context::{LeaseContext, LeaseContextV2, LeaseFlags};
 
 use super::peer::{Peer, create};
 use super::stage::{PATIENCE, Stage};

@@ -7,10 +7,10 @@ use lease::{Caching, CreateGuid, LeaseKey, OPLOCK_LEVEL_LEASE, OplockLevel};
 use raft::Consistency;
 use rustix::fs::{FlockOperation, flock};
 use smb::Limits;
-use smb::wire::create::contexts::{DurableFlags, DurableRequestV2};
-use smb::wire::create::{CreateDisposition, CreateOptions, CreateRequest, CreateResponse, ShareAccess};
-use smb::wire::lease_context::{LeaseContext, LeaseFlags};
-use smb::wire::{Command, Header, NtStatus};
+use smb_wire::wire::create::contexts::{DurableFlags, DurableRequestV2};
+use smb_wire::wire::create::{CreateDisposition, CreateOptions, CreateRequest, CreateResponse, ShareAccess};
+use smb_wire::wire::lease_context::{LeaseContext, LeaseFlags};
+use smb_wire::wire::{Command, Header, NtStatus};
 use tokio::runtime::Builder;
 use tokio::time::timeout;
 

@@ -1,19 +1,19 @@
 //! What a client asks for that behaves.
 
 use lease::ClientGuid;
-use smb::wire::buffer::BufferResponse;
-use smb::wire::change_notify::{ChangeAction, decode_changes};
-use smb::wire::close::{CloseFlags, CloseRequest};
-use smb::wire::create::CreateOptions;
-use smb::wire::info::InfoType;
-use smb::wire::info::set::Rename;
-use smb::wire::ioctl::{Chunk, CopyRequest, CopyResponse, IS_FSCTL, IoctlRequest, IoctlResponse, ResumeKeyResponse, codes};
-use smb::wire::negotiate::{Dialect, NegotiateRequest};
-use smb::wire::query_info::{QueryInfoFlags, QueryInfoRequest};
-use smb::wire::read::{ReadFlags, ReadRequest, ReadResponse};
-use smb::wire::set_info::SetInfoRequest;
-use smb::wire::write::{WriteFlags, WriteRequest};
-use smb::wire::{Command, FileId, Header, NtStatus};
+use smb_wire::wire::buffer::BufferResponse;
+use smb_wire::wire::change_notify::{ChangeAction, decode_changes};
+use smb_wire::wire::close::{CloseFlags, CloseRequest};
+use smb_wire::wire::create::CreateOptions;
+use smb_wire::wire::info::InfoType;
+use smb_wire::wire::info::set::Rename;
+use smb_wire::wire::ioctl::{Chunk, CopyRequest, CopyResponse, IS_FSCTL, IoctlRequest, IoctlResponse, ResumeKeyResponse, codes};
+use smb_wire::wire::negotiate::{Dialect, NegotiateRequest};
+use smb_wire::wire::query_info::{QueryInfoFlags, QueryInfoRequest};
+use smb_wire::wire::read::{ReadFlags, ReadRequest, ReadResponse};
+use smb_wire::wire::set_info::SetInfoRequest;
+use smb_wire::wire::write::{WriteFlags, WriteRequest};
+use smb_wire::wire::{Command, FileId, Header, NtStatus};
 
 use super::peer::{Peer, create, negotiate};
 use super::stage::Stage;

@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 use lease::{Caching, CreateGuid, LeaseKey, OPLOCK_LEVEL_LEASE, VolumeId};
 use rustix::fs::{FlockOperation, flock};
 use smb::Limits;
-use smb::files::{Extra, SmbPath, Volume};
-use smb::wire::change_notify::ChangeAction;
-use smb::wire::create::contexts::{DurableFlags, DurableRequestV2};
-use smb::wire::create::{
+use smb_wire::wire::change_notify::ChangeAction;
+use smb_wire::wire::create::contexts::{DurableFlags, DurableRequestV2};
+use smb_wire::wire::create::{
     AccessMask, CreateAction, CreateContexts, CreateDisposition, CreateOptions, CreateRequest, CreateResponse, ShareAccess,
 };
-use smb::wire::lease_context::{LeaseContext, LeaseFlags};
-use smb::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
-use smb::wire::{Command, NtStatus};
+use smb_wire::wire::lease_context::{LeaseContext, LeaseFlags};
+use smb_wire::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
+use smb_wire::wire::{Command, NtStatus};
+use storage::{Extra, SmbPath, Volume};
 use tokio::time::timeout;
 
 use super::peer::{FLAGS_AT, Peer, create};

@@ -2,15 +2,15 @@
 
 use lease::{Caching, LeaseKey, OPLOCK_LEVEL_LEASE};
 use raft::Consistency;
-use smb::wire::change_notify::ChangeAction;
-use smb::wire::close::{CloseFlags, CloseRequest};
-use smb::wire::create::{AccessMask, CreateContexts, CreateDisposition, CreateOptions, CreateRequest, FileAttributes};
-use smb::wire::flush::FlushRequest;
-use smb::wire::frame::{elements, link};
-use smb::wire::ioctl::{Chunk, CopyRequest, CopyResponse, codes};
-use smb::wire::lease_context::{LeaseContext, LeaseFlags};
-use smb::wire::{Command, FileId, NtStatus};
 use smb::{Limits, Refusal};
+use smb_wire::wire::change_notify::ChangeAction;
+use smb_wire::wire::close::{CloseFlags, CloseRequest};
+use smb_wire::wire::create::{AccessMask, CreateContexts, CreateDisposition, CreateOptions, CreateRequest, FileAttributes};
+use smb_wire::wire::flush::FlushRequest;
+use smb_wire::wire::frame::{elements, link};
+use smb_wire::wire::ioctl::{Chunk, CopyRequest, CopyResponse, codes};
+use smb_wire::wire::lease_context::{LeaseContext, LeaseFlags};
+use smb_wire::wire::{Command, FileId, NtStatus};
 
 use super::client::{LINK, RENAME};
 use super::peer::{FLAGS_AT, Peer, RELATED, create};
@@ -59,7 +59,7 @@ async fn files_are_copied_without_going_to_the_client() {
     assert_eq!(peer.copy(from, to, vec![chunk(0, 0, u32::MAX)]).await, (NtStatus::INVALID_PARAMETER, Some(limits)));
     peer.close(from).await;
     let mut input = Vec::new();
-    let source = smb::wire::ioctl::ResumeKey { file_id: from, rest: 0 };
+    let source = smb_wire::wire::ioctl::ResumeKey { file_id: from, rest: 0 };
     CopyRequest { source, chunks: vec![chunk(0, 0, 1)] }.encode(&mut input);
     let (status, _) = peer.control(codes::SRV_COPYCHUNK, to, &input, CopyResponse::LENGTH).await;
     assert_eq!(status, NtStatus::OBJECT_NAME_NOT_FOUND, "its source is closed");

@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use hmac::{Hmac, KeyInit, Mac};
+use identity::auth::nt_hash;
 use smb::Limits;
-use smb::auth::nt_hash;
-use smb::wire::negotiate::{Capabilities, SecurityMode};
-use smb::wire::session_setup::{SessionFlags, SessionSetupFlags, SessionSetupRequest, SessionSetupResponse};
-use smb::wire::{Command, NtStatus};
+use smb_wire::wire::negotiate::{Capabilities, SecurityMode};
+use smb_wire::wire::session_setup::{SessionFlags, SessionSetupFlags, SessionSetupRequest, SessionSetupResponse};
+use smb_wire::wire::{Command, NtStatus};
 
 use super::peer::Peer;
 use super::stage::{PASSWORD, PATIENCE, Stage, USER};

@@ -2,14 +2,14 @@
 
 use lease::{AppInstanceId, CreateGuid};
 use smb::Limits;
-use smb::wire::create::CreateDisposition::{Create, Open, OpenIf, Overwrite, OverwriteIf, Supersede};
-use smb::wire::create::contexts::{DurableFlags, DurableRequestV2};
-use smb::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest, FileAttributes};
-use smb::wire::info::ea::{FullEa, NEED_EA, encode_attributes};
-use smb::wire::info::file::Access;
-use smb::wire::info::{FileClass, InfoType};
-use smb::wire::negotiate::{Dialect, NegotiateRequest};
-use smb::wire::{Command, FileId, NtStatus};
+use smb_wire::wire::create::CreateDisposition::{Create, Open, OpenIf, Overwrite, OverwriteIf, Supersede};
+use smb_wire::wire::create::contexts::{DurableFlags, DurableRequestV2};
+use smb_wire::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest, FileAttributes};
+use smb_wire::wire::info::ea::{FullEa, NEED_EA, encode_attributes};
+use smb_wire::wire::info::file::Access;
+use smb_wire::wire::info::{FileClass, InfoType};
+use smb_wire::wire::negotiate::{Dialect, NegotiateRequest};
+use smb_wire::wire::{Command, FileId, NtStatus};
 
 use super::peer::{Peer, create, negotiate};
 use super::stage::Stage;

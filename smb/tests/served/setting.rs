@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use smb::Limits;
-use smb::wire::create::{AccessMask, CreateOptions, CreateRequest, FileAttributes};
-use smb::wire::info::ea::{FullEa, encode_attributes};
-use smb::wire::info::file::{Basic, Mode};
-use smb::wire::info::{FileClass, InfoType};
-use smb::wire::{FileId, FileTime, NtStatus};
+use smb_wire::wire::create::{AccessMask, CreateOptions, CreateRequest, FileAttributes};
+use smb_wire::wire::info::ea::{FullEa, encode_attributes};
+use smb_wire::wire::info::file::{Basic, Mode};
+use smb_wire::wire::info::{FileClass, InfoType};
+use smb_wire::wire::{FileId, FileTime, NtStatus};
 
 use super::client::LINK;
 use super::peer::{Peer, create};

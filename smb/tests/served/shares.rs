@@ -1,11 +1,12 @@
 //! The name of a share, and handles that are older than its setting `read_only`.
 
+use files::ShareConfig;
 use lease::{CreateGuid, ShareId};
-use smb::wire::create::contexts::{DurableFlags, DurableReconnectV2, DurableRequestV2};
-use smb::wire::create::{CreateOptions, CreateRequest};
-use smb::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
-use smb::wire::{Command, NtStatus};
-use smb::{Limits, ShareConfig};
+use smb::Limits;
+use smb_wire::wire::create::contexts::{DurableFlags, DurableReconnectV2, DurableRequestV2};
+use smb_wire::wire::create::{CreateOptions, CreateRequest};
+use smb_wire::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
+use smb_wire::wire::{Command, NtStatus};
 
 use super::peer::{Peer, create};
 use super::stage::{SHARE, Stage};

@@ -2,11 +2,11 @@
 
 use lease::{Caching, LeaseKey, OPLOCK_LEVEL_LEASE};
 use smb::Limits;
-use smb::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest, ShareAccess};
-use smb::wire::info::stream::decode_streams;
-use smb::wire::info::{FileClass, InfoType};
-use smb::wire::lease_context::{LeaseContext, LeaseFlags};
-use smb::wire::{Command, FileId, Header, NtStatus};
+use smb_wire::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest, ShareAccess};
+use smb_wire::wire::info::stream::decode_streams;
+use smb_wire::wire::info::{FileClass, InfoType};
+use smb_wire::wire::lease_context::{LeaseContext, LeaseFlags};
+use smb_wire::wire::{Command, FileId, Header, NtStatus};
 
 use super::client::RENAME;
 use super::opening::asking;

@@ -1,11 +1,11 @@
 //! The attributes of files and volumes that clients are told, and the ways in which they may write names.
 
-use smb::wire::NtStatus;
-use smb::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest, FileAttributes};
-use smb::wire::info::ea::{FullEa, decode_attributes, encode_attributes};
-use smb::wire::info::file::Access;
-use smb::wire::info::filesystem::{Attribute, FileSystemAttributes, FullSize, Size};
-use smb::wire::info::{FileClass, FileSystemClass, InfoType};
+use smb_wire::wire::NtStatus;
+use smb_wire::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest, FileAttributes};
+use smb_wire::wire::info::ea::{FullEa, decode_attributes, encode_attributes};
+use smb_wire::wire::info::file::Access;
+use smb_wire::wire::info::filesystem::{Attribute, FileSystemAttributes, FullSize, Size};
+use smb_wire::wire::info::{FileClass, FileSystemClass, InfoType};
 
 use super::client::{LINK, RENAME};
 use super::peer::{Peer, create};

@@ -2,13 +2,13 @@
 
 use hex_literal::hex;
 use smb::Limits;
-use smb::wire::create::{AccessMask, CreateContexts, CreateOptions, CreateRequest, FileAttributes};
-use smb::wire::info::InfoType;
-use smb::wire::ioctl::codes;
-use smb::wire::read::{ReadFlags, ReadRequest, ReadResponse};
-use smb::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
-use smb::wire::write::{WriteFlags, WriteRequest};
-use smb::wire::{Command, FileId, Header, NtStatus, text};
+use smb_wire::wire::create::{AccessMask, CreateContexts, CreateOptions, CreateRequest, FileAttributes};
+use smb_wire::wire::info::InfoType;
+use smb_wire::wire::ioctl::codes;
+use smb_wire::wire::read::{ReadFlags, ReadRequest, ReadResponse};
+use smb_wire::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
+use smb_wire::wire::write::{WriteFlags, WriteRequest};
+use smb_wire::wire::{Command, FileId, Header, NtStatus, text};
 
 use super::peer::{Peer, create};
 use super::stage::Stage;

@@ -16,10 +16,8 @@ pub use preauth::PreauthHash;
 pub use signing::{Signer, SigningAlgorithm, TooShort};
 pub use transform::{OpenError, Opener, SealError, Sealer, TRANSFORM_HEADER_BYTES, TRANSFORM_PROTOCOL_ID, transform_session};
 
-#[doc(hidden)]
 pub use terms::bytes::array_at;
 
-#[doc(hidden)]
 pub mod example;
 #[cfg(test)]
 mod tests;

@@ -128,9 +128,6 @@ pub struct Inbound {
     window: Mutex<Window>,
 }
 
-// Programs may rely on this. No code of theirs runs under the lock.
-impl std::panic::RefUnwindSafe for Inbound {}
-
 impl Inbound {
     /// A connection on which nothing has arrived. It never holds more credits than this.
     pub fn new(credits_max: u16) -> Inbound {

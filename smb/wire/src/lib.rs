@@ -2,6 +2,8 @@
 //!
 //! Programs use it through the crate `smb`, whose paths are stable.
 
+#![expect(missing_docs, reason = "only Tenure uses this crate, so a name that says it all needs no comment")]
+
 pub mod crypto;
 pub mod inbound;
 pub mod wire;

@@ -22,12 +22,10 @@ pub mod lease_context;
 pub mod lock;
 pub mod negotiate;
 pub mod oplock_break;
-#[doc(hidden)]
 pub mod posix;
 pub mod query_directory;
 pub mod query_info;
 pub mod read;
-#[doc(hidden)]
 pub mod reparse;
 pub mod session_setup;
 pub mod set_info;

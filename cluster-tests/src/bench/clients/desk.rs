@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use lease::{Caching, ClientGuid, CreateGuid, LeaseKey};
 use smb::client::{Client, ClientError, Handle};
-use smb::wire::create::{AccessMask, CreateOptions};
-use smb::wire::{FileId, NtStatus};
+use smb_wire::wire::create::{AccessMask, CreateOptions};
+use smb_wire::wire::{FileId, NtStatus};
 use tokio::net::TcpSocket;
 use tokio::time::sleep;
 

@@ -54,7 +54,7 @@ impl Server {
     /// Says that it knows what free use is, once the rules do.
     pub(super) fn accept_use(&self, rule_level: u32) {
         let mut life = self.life.lock();
-        if rule_level < lease::FREE_USE_SINCE || life.uses_freely || life.fence.is_none() {
+        if rule_level < lease::SERVING_SINCE || life.uses_freely || life.fence.is_none() {
             return;
         }
         life.uses_freely = true;

@@ -7,7 +7,7 @@ use lease::{
     Break, ClientGuid, Command, ConnectionId, Generation, Incarnation, LeaseKey, NoticeNumber, OpenId, Promises, Request,
     RequestId, Sequence, ServerId,
 };
-use rpc::client::{FreeUses, PendingCall};
+use tenure_sdk::{FreeUses, PendingCall};
 use tokio::sync::mpsc;
 
 use super::Message;
@@ -106,7 +106,7 @@ pub(super) struct Life {
     /// It has said that it knows what that is.
     pub(super) uses_freely: bool,
     /// By this it asks, if not by itself.
-    pub(super) sdk: Option<rpc::client::Server>,
+    pub(super) sdk: Option<tenure_sdk::Server>,
     /// What was asked by it and is not waited for yet.
     pub(super) calls: Vec<PendingCall>,
 }
@@ -139,7 +139,7 @@ impl Life {
     }
 
     /// The life after another; perhaps one that the SDK has begun, and knows the end of.
-    pub(super) fn after(before: &Life, sdk: Option<&rpc::client::Server>) -> Life {
+    pub(super) fn after(before: &Life, sdk: Option<&tenure_sdk::Server>) -> Life {
         let number = before.number + 1;
         let incarnation = sdk.map_or(number, |sdk| sdk.incarnation().get());
         Life { number, incarnation, over: false, fence: sdk.map(|_| Duration::MAX), sdk: sdk.cloned(), ..Life::none() }

@@ -6,7 +6,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use lease::RequestId;
 use raft::NodeId;
-use rpc::client::{CallError, Notice, PendingCall, ServerOptions};
+use tenure_sdk::{CallError, Notice, PendingCall, ServerOptions};
 
 use super::{LOOK, Server};
 use crate::sim::dice::Dice;
@@ -33,7 +33,7 @@ impl Server {
         let mut endpoints: Vec<String> = nodes.map(|node| Node::member(node).address).collect();
         let first = endpoints.iter().position(|endpoint| *endpoint == dice.pick(&endpoints));
         endpoints.rotate_left(first.unwrap_or_default());
-        let Ok((sdk, mut notices)) = rpc::client::Server::start(self.options(endpoints.clone())).await else { return };
+        let Ok((sdk, mut notices)) = tenure_sdk::Server::start(self.options(endpoints.clone())).await else { return };
         self.begin(Some(&sdk), dice);
         let (mut calls, mut moves) = (FuturesUnordered::new(), FuturesUnordered::new());
         let mut look = tokio::time::interval(LOOK);
@@ -89,16 +89,7 @@ impl Server {
             Some(Notice::Attached(node)) => self.world.trace(self.id, || format!("attached to {}", node.node)),
             Some(Notice::Detached { why }) => self.world.trace(self.id, || format!("attached to no node: {why}")),
             // The clients here have neither oplocks nor delegations, delete nothing, and nobody evicts them.
-            Some(
-                Notice::Revoked { .. }
-                | Notice::OplockBreak { .. }
-                | Notice::OplockRevoked { .. }
-                | Notice::Recall { .. }
-                | Notice::DelegationRevoked { .. }
-                | Notice::Delete { .. }
-                | Notice::Evicted { .. }
-                | Notice::Answer(_),
-            ) => {}
+            Some(_) => {}
         }
     }
 }

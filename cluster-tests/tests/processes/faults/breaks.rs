@@ -10,8 +10,8 @@ use anyhow::{Context as _, Result, ensure};
 use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::gateway::Gateway;
 use lease::{Caching, Epoch, LeaseKey};
-use rpc::client::Opened;
-use tenure::history::{Call, Moment, Recorder, What, violations};
+use tenure_lab::history::{Call, Moment, Recorder, What, violations};
+use tenure_sdk::Opened;
 use tokio::time::timeout;
 
 /// Short enough to wait for, long enough to outlast a failover.

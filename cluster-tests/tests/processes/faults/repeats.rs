@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rpc::proto::v1;
-use tenure::history::{Ask, Call, Recorder, What, violations};
+use tenure_lab::history::{Ask, Call, Recorder, What, violations};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};

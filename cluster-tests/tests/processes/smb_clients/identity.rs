@@ -6,8 +6,8 @@ use anyhow::{Context as _, Result, ensure};
 use cluster_tests::cluster::Options;
 use cluster_tests::served::{PATIENCE, Served, opened};
 use lease::NodeId;
-use rpc::client::Admin;
 use smb::client::Handle;
+use tenure_sdk::Admin;
 use tokio::time::{sleep, timeout};
 
 /// The ServerGuid, which every node has to send alike.
@@ -51,21 +51,6 @@ async fn two_clusters_of_one_name_differ_and_a_restart_changes_nothing() -> Resu
         restart(&mut served, node)?;
     }
     ensure!(guid(&served).await? == own, "the GUID has changed");
-    served.cluster.done();
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_that_has_served_under_older_rules_keeps_its_guid() -> Result<()> {
-    let mut served = Served::start(Options { extra: "rule_level = 6\n".to_owned(), ..Options::default() }).await?;
-    ensure!(guid(&served).await? == *b"tenure smb front");
-    served.cluster.reconfigure(|options| options.extra.clear())?;
-    for node in 0..3 {
-        restart(&mut served, node)?;
-    }
-    until("level 7", async || served.cluster.status(0).await.is_ok_and(|status| status.rule_level >= 7)).await?;
-    restart(&mut served, 0)?;
-    ensure!(guid(&served).await? == *b"tenure smb front");
     served.cluster.done();
     Ok(())
 }

@@ -18,7 +18,7 @@ const LONG: Duration = Duration::from_secs(7);
 /// Shorter than that: it still takes itself for alive, and its client has gone on elsewhere.
 const SHORT: Duration = Duration::from_secs(1);
 
-async fn number(client: &mut smb::client::Client, file: smb::wire::FileId) -> Result<u64> {
+async fn number(client: &mut smb::client::Client, file: smb_wire::wire::FileId) -> Result<u64> {
     Ok(u64::from_le_bytes(client.read(file, 0, 8).await?.as_slice().try_into()?))
 }
 

@@ -7,7 +7,7 @@ use cluster_tests::cluster::Options;
 use cluster_tests::served::{PATIENCE, Served};
 use lease::{Caching, LeaseKey};
 use smb::client::{Client, Handle};
-use smb::wire::FileId;
+use smb_wire::wire::FileId;
 use tokio::time::{sleep, timeout};
 
 /// Races of each pair of nodes.

@@ -147,7 +147,6 @@ impl Acceptor {
     }
 
     /// The name of that user, as `EXAMPLE\alice`.
-    #[doc(hidden)]
     pub fn domain_user(&self) -> Option<String> {
         self.member().map(|member| format!("{}\\{}", member.domain, member.name))
     }

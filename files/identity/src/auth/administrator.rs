@@ -25,7 +25,6 @@ pub struct Administrator {
 }
 
 /// A user's role in the administration pages.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PageRole {
     /// The user may only read.
@@ -85,7 +84,6 @@ impl Administrator {
     }
 
     /// Like [`Administrator::log_on`], but also admits the users and groups in `viewers`.
-    #[doc(hidden)]
     pub async fn log_on_in_any_role(
         accounts: Accounts<'_>,
         client: IpAddr,
@@ -142,7 +140,6 @@ impl Administrator {
 
     /// The user's present role. None once the catalog has taken the role, the password or the
     /// account away.
-    #[doc(hidden)]
     pub fn role(&self, accounts: Accounts<'_>, viewers: &[Sid]) -> Option<PageRole> {
         if let Ok(sid) = self.valid_by.parse() {
             return role_by_sid(&accounts.domain()?, &sid, viewers);

@@ -235,7 +235,6 @@ impl Users {
     }
 
     /// The identity of a user, even of one who has no password.
-    #[doc(hidden)]
     pub fn identity(&self, name: &str) -> Option<Token> {
         self.either(|directory| directory.identity(name), |file| file.find(name).map(|user| user.token.clone()))
     }
@@ -264,7 +263,6 @@ impl Users {
 
     /// Adds the SIDs of the users and groups that have the host's ids of a Kerberos user. A share's
     /// list that names such an account then binds that person with a ticket too.
-    #[doc(hidden)]
     pub fn with_accounts_of_host_ids(&self, token: Token) -> Token {
         let ids = token.member().map(|(member, _)| member.host_ids.clone()).unwrap_or_default();
         let accounts = ids.iter().filter_map(|id| self.account(&Query::Sid(id.sid())));

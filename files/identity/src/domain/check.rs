@@ -20,7 +20,6 @@ impl Domain {
     }
 
     /// Like [`Self::check`], with the outcomes of the caller's searches for controllers.
-    #[doc(hidden)]
     pub async fn check_at(&self, controllers: Vec<Result<Controller, String>>, addresses: &[IpAddr]) -> Vec<Finding> {
         let keys = self.keytab();
         let versions: BTreeSet<u32> = keys.entries.iter().map(|entry| entry.version).collect();

@@ -29,7 +29,6 @@ fn is_barred(account: Entry<'_>) -> bool {
 impl Domain {
     /// Builds a token from the user's present groups. None if the account is disabled, locked or
     /// expired. The error is for operators.
-    #[doc(hidden)]
     pub async fn token_from_directory(&self, user: &Named) -> Result<Option<Token>, String> {
         let found = self.at_any_controller(true, |controller| self.read_groups(controller, &user.sid)).await?;
         let Some(groups) = found.ok_or("the node knows no controller")? else { return Ok(None) };

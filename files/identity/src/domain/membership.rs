@@ -63,13 +63,11 @@ pub(super) fn new_version() -> u64 {
 }
 
 impl Domain {
-    #[doc(hidden)]
     pub fn set_membership(&self, membership: Membership) {
         self.0.membership.send_replace(Arc::new(membership));
         self.note_change();
     }
 
-    #[doc(hidden)]
     pub fn membership(&self) -> Arc<Membership> {
         Arc::clone(&self.0.membership.borrow())
     }
@@ -100,14 +98,12 @@ impl Domain {
     }
 
     /// The token of the same logon under the present settings. None if these have not changed.
-    #[doc(hidden)]
     pub fn renewed(&self, token: &Token) -> Option<Token> {
         let (member, version) = token.member()?;
         (*version != self.0.version.load(Ordering::SeqCst)).then(|| self.token(Arc::clone(member)))
     }
 
     /// Has the leader extend the id map, if that lacks one of these SIDs. They have to be those of real accounts, since each may take a slot.
-    #[doc(hidden)]
     pub async fn provide_ids(&self, sids: impl IntoIterator<Item = &Sid>) -> Result<(), String> {
         let membership = self.membership();
         let mut lacking: Vec<Sid> = sids.into_iter().filter(|sid| membership.ids.lacks(sid)).cloned().collect();

@@ -199,7 +199,6 @@ impl Domain {
     }
 
     /// Looks accounts up in the domain alone. The node finds a controller in DNS if none is configured.
-    #[doc(hidden)]
     pub async fn find(&self, queries: &[Query]) -> Vec<Option<Named>> {
         let mut found = vec![None; queries.len()];
         self.look_up(queries.iter().zip(&mut found).collect(), true).await;
@@ -267,7 +266,6 @@ impl Domain {
     }
 
     /// The reason why the last lookup of an account got no answer. None if the domain has answered.
-    #[doc(hidden)]
     pub fn lookup_problem(&self, query: &Query) -> Option<String> {
         self.trust_problem(query).or_else(|| self.0.lookup_problem.lock().clone())
     }

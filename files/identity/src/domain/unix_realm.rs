@@ -112,7 +112,6 @@ impl Domain {
 
     /// The host's account for `alice`, `EXAMPLE.NET\alice` or `alice@example.net`. None outside a
     /// Unix realm, and for root.
-    #[doc(hidden)]
     pub async fn account_on_host(&self, written: &str) -> Result<Option<Named>, NameServiceError> {
         let (domain, name) = super::names::split_name(written);
         let realm = self.realm();

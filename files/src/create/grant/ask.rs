@@ -43,8 +43,7 @@ pub(in crate::create) fn request(caller: &Caller<'_>, share: &Share, wanted: &Wa
         None if share.config().time_machine => open.with_long_timeout(),
         None => open,
     };
-    let renames =
-        open.directory && rights.granted.contains(AccessMask::DELETE) && !caller.service.has_expiring_custody(&share.config());
+    let renames = open.directory && rights.granted.contains(AccessMask::DELETE);
     if renames && caller.waiter.is_mac() { open.renaming_as_posix() } else { open }
 }
 
@@ -126,10 +125,8 @@ pub(in crate::create) async fn ask_replay(caller: &Caller<'_>, share: &Share, wa
 /// What an open asks for, whatever file it is of.
 fn asked(caller: &Caller<'_>, share: &Share, wanted: &Wanted, directory: bool) -> Open {
     // A client that cannot cache folders gets no lease on one, but may still not name a key that is another file's.
-    // Below rule level 22, the table lends no folder that a client caches.
     // Files enter a recycle bin without the table, so no client may cache its folders.
-    let leased = !directory
-        || wanted.directory_leases && !caller.service.has_expiring_custody(&share.config()) && !recycle::has_bins_in(&wanted.path);
+    let leased = !directory || wanted.directory_leases && !recycle::has_bins_in(&wanted.path);
     Open {
         session: caller.session,
         directory,

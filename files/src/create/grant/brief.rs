@@ -31,7 +31,7 @@ pub(in crate::create) async fn open(
         && wanted.share_access == ShareAccess::READ | ShareAccess::WRITE | ShareAccess::DELETE;
     let file = target.handle.key();
     let is_plain_file = stat.kind == Kind::File && stat.links == 1 && file.stream.is_none() && !target.handle.is_through_symlink();
-    if !is_brief || !is_plain_file || caller.service.has_expiring_custody(&share.config()) || !caller.service.has_intents() {
+    if !is_brief || !is_plain_file {
         return Ok(None);
     }
     if !caller.service.seem_closed(vec![file]).await {

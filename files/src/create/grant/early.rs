@@ -30,7 +30,7 @@ pub(in crate::create) async fn open(
     // A reclaim finds the file by the client's path. A link on that path could lead to another file
     // by then, so an open through a link cannot be reclaimed.
     let could_reclaim = could_reclaim_rights && could_reclaim_sharing && !wanted.options.intersects(THROUGH_LINK);
-    let answers_early = caller.service.answers_early(&share.config());
+    let answers_early = share.config().answers_early();
     // Another name of a linked file may lie in a folder that this node does not have.
     if !answers_early || target.linked || wanted.is_of_nfs() || wanted.durable.is_some() && !could_reclaim {
         return None;

@@ -109,7 +109,6 @@ impl Share {
 impl Share {
     /// Borrows a stranded open that Linux uses without a reconnect. Its `file` is at one of these
     /// `paths`. The caller has to [give the open back](crate::Service::give_back).
-    #[doc(hidden)]
     #[boxed]
     pub async fn borrow_open(
         self: &Arc<Self>,
@@ -144,8 +143,7 @@ impl Share {
 /// instead, only the opens that the table still keeps are marked as damaged (docs/outages.md).
 async fn await_old_mount(caller: &mut Caller<'_>, share: &Share, request: Reconnect) -> Result<()> {
     let service = Arc::clone(&caller.service);
-    let Some(near) = &service.near else { return Ok(()) };
-    let known = near.read_newest(move |state| state.paths_for_reconnect(&request)).await.ok_or(Error::Unavailable)?;
+    let known = service.near.read_newest(move |state| state.paths_for_reconnect(&request)).await.ok_or(Error::Unavailable)?;
     if let Some((file, paths)) = known {
         // The reconnect opens the file again, by its client's name, and handles any error there.
         drop(caller.wait_for_storage(service.open_known(share, &file, paths)).await);
@@ -156,9 +154,9 @@ async fn await_old_mount(caller: &mut Caller<'_>, share: &Share, request: Reconn
 /// The file of the open that a reconnect names, if its client may know it by this path. A rename may have been made without the client's knowledge,
 /// or may not have been made at all.
 async fn file_known_as(caller: &Caller<'_>, request: &Reconnect, path: &SmbPath) -> Result<Option<FileKey>> {
-    let (Some(near), request) = (&caller.service.near, request.clone()) else { return Ok(None) };
+    let request = request.clone();
     let read = move |state: &lease::State| state.paths_for_reconnect(&request).zip(state.options_for_reconnect(&request));
-    let Some(((file, paths), options)) = near.read_newest(read).await.ok_or(Error::Unavailable)? else { return Ok(None) };
+    let Some(((file, paths), options)) = caller.service.read_table(read).await? else { return Ok(None) };
     if options & THROUGH_LINK.bits() != 0 {
         // The table has only the file's real path, and the link may lead elsewhere by now.
         return Ok(Some(file));
@@ -221,7 +219,7 @@ pub(in crate::create) async fn serve_again(
             caller.waiter.disconnect();
             return Err(error.into());
         }
-        Err(_) if durable.is_some() && before.options & OF_LINUX.bits() != 0 && service.strands_opens() => {
+        Err(_) if durable.is_some() && before.options & OF_LINUX.bits() != 0 => {
             // After "not found" Linux would open whichever file has the name now, and tell no
             // program.
             service.table.call_failover(FailoverCommand::Lose { session: caller.session, open: id }).await?;

@@ -26,7 +26,6 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 impl Share {
     /// Reconnects an open whose handle has a seal. If the table does not know that open, the node
     /// makes it again from `repeated`, which has to open an existing file.
-    #[doc(hidden)]
     #[boxed]
     pub async fn reconnect_sealed(
         self: &Arc<Self>,
@@ -37,7 +36,7 @@ impl Share {
     ) -> Result<Created> {
         let unknown = Error::Rejected(Rejection::NoSuchDurableOpen);
         let (id, repeated) = match (self.reconnect_with(caller, wanted.clone(), Some(seal)).await, wanted.open.zip(repeated)) {
-            (Err(error), Some(orphan)) if error == unknown && caller.service.has_firm_custody() => orphan,
+            (Err(error), Some(orphan)) if error == unknown => orphan,
             (reconnected, _) => return reconnected,
         };
         let is_of_linux = repeated.options.contains(OF_LINUX);

@@ -17,7 +17,6 @@ use crate::create::wanted::{MAY_BE_REPEATED, OF_LINUX};
 use crate::create::{Created, Wanted};
 use crate::error::Result;
 use crate::open::Open;
-use crate::repeats::{Changer, NameEvent};
 use crate::service::{Maker, Service};
 use crate::share::{Cost, Share};
 use crate::special::SpecialFile;
@@ -46,10 +45,7 @@ impl Caller<'_> {
         }
         let client = self.waiter.repeating_client()?;
         let mut mark = xxh3_128(&[&client.guid.to_bytes(), self.token.user().as_bytes()].concat()).to_le_bytes();
-        // An older node compares all bytes, and so needs a mark without a session.
-        if self.service.has_request_keys() {
-            mark[CLIENT_BYTES..].copy_from_slice(&self.session.get().to_le_bytes());
-        }
+        mark[CLIENT_BYTES..].copy_from_slice(&self.session.get().to_le_bytes());
         Some(mark)
     }
 }
@@ -59,22 +55,17 @@ impl Share {
     ///
     /// # Errors
     /// [`Exists`] if the entry is not that request's.
-    #[doc(hidden)]
     #[boxed]
     pub async fn open_as_repeat(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<Created> {
         let mark = caller.mark_for(&wanted).ok_or(Exists)?;
         let asked = Wanted { path: self.spelled(caller, wanted.path.clone()).await?, ..wanted.clone() };
-        let marks_have_sessions = caller.service.has_request_keys();
-        if !marks_have_sessions && caller.last_changer(self, NameEvent::Given, &asked.path).await == Changer::ThisSession {
-            return Err(Exists.into());
-        }
         let share = Arc::clone(self);
         let token = Arc::clone(&caller.token);
         let adopt = move || {
             let kind = if asked.options.contains(CreateOptions::DIRECTORY_FILE) { Kind::Directory } else { Kind::File };
             let entry = share.volume.open_for_request(&asked.path, asked.case())?.into_handle();
             let found = entry.extra(Extra::Maker)?;
-            let is_of_earlier_session = is_of_same_client(&mark, &found) && (found != mark || !marks_have_sessions);
+            let is_of_earlier_session = is_of_same_client(&mark, &found) && found != mark;
             if !is_of_earlier_session || !is_untouched(&entry, kind)? {
                 return Err(Exists);
             }
@@ -103,17 +94,8 @@ impl Share {
         }
     }
 
-    /// True if a node below rule level 27 may have made this request's special file.
-    #[doc(hidden)]
-    #[boxed]
-    pub async fn may_have_made_special(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: &Wanted) -> Result<bool> {
-        let path = self.spelled(caller, wanted.path.clone()).await?;
-        Ok(matches!(caller.last_changer(self, NameEvent::Given, &path).await, Changer::Itself | Changer::Unknown))
-    }
-
     /// Opens the special file that an earlier try of this request has made. None if its name is
     /// free again, or has another entry.
-    #[doc(hidden)]
     #[boxed]
     pub async fn open_special_as_repeat(
         self: &Arc<Self>,
@@ -132,14 +114,12 @@ impl Share {
             Ok(share.special_at(&path, case)?.filter(|special| SpecialFile::of(special) == file))
         };
         let Some(special) = caller.run(self, Cost::Long, find).await? else { return Ok(None) };
-        caller.note_name(self, NameEvent::Given, &special.path.to_string());
         let opened = self.grant_special(caller, &wanted, special, AccessMask::FILE_ALL).await?;
         Ok(Some(Created { action: CreateAction::Created, ..opened }))
     }
 
     /// Voids the client's mark on an entry whose second creation the node has refused. That
     /// client polls for a lock file, and must not get it after a failover either.
-    #[doc(hidden)]
     #[boxed]
     pub async fn void_mark(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted) -> Result<()> {
         let Some(mark) = caller.mark_for(&wanted) else { return Ok(()) };
@@ -167,7 +147,6 @@ fn is_untouched(entry: &Handle, kind: Kind) -> storage::Result<bool> {
 impl Open {
     /// The task that voids the mark on this new folder. The front end runs it once the client has
     /// its reply. A close proves nothing here, because it comes in the compound of the CREATE.
-    #[doc(hidden)]
     pub fn voiding_of_mark(&self, service: &Arc<Service>) -> Option<impl Future<Output = ()> + use<>> {
         if self.kind() != Kind::Directory || !self.options.intersects(OF_LINUX | MAY_BE_REPEATED) {
             return None;
@@ -200,13 +179,12 @@ impl Open {
             && let Err(error) = self.run(caller, Cost::Long, overwrite_mark).await
             && error != storage::Error::NotFound
         {
-            tracing::warn!(target: "smb_service::create::repeated", file = %self.key, %error, "cannot remove the client's mark from a new file; after a failover that client could create it a second time");
+            tracing::warn!(file = %self.key, %error, "cannot remove the client's mark from a new file; after a failover that client could create it a second time");
         }
     }
 }
 
-/// Replaces a mark by one of no client. An older node could take an entry without any for an
-/// unfinished one.
+/// Replaces a mark by one of no client.
 fn overwrite_mark(entry: &Handle) -> storage::Result<()> {
     entry.set_extra(Extra::Maker, &[u8::MAX; 16])
 }

@@ -57,7 +57,7 @@ impl Target {
     pub(in crate::create) async fn give_up(self, caller: &Caller<'_>, share: &Arc<Share>, wanted: &Wanted, error: Error) {
         let is_unanswered =
             matches!(error, Error::Unavailable | Error::Rejected(Rejection::NoSuchSession)) || caller.waiter.has_gone();
-        let stays = is_unanswered && caller.service.has_request_keys() && !wanted.options.contains(CreateOptions::DELETE_ON_CLOSE);
+        let stays = is_unanswered && !wanted.options.contains(CreateOptions::DELETE_ON_CLOSE);
         if !stays {
             return self.take_back(caller, share).await;
         }
@@ -66,7 +66,7 @@ impl Target {
             let access = ForeignAccess { file: handle.key(), parent: Some(handle.parent()), operation: Operation::SetAttributes };
             // If the table cannot be told, this incarnation ends, and that breaks the same leases.
             if let Err(error) = Box::pin(caller.service.table.foreign_access(&access)).await {
-                tracing::debug!(target: "smb_service::create::target", path = %handle.path(), %error, "cannot break the leases on the folder of a new file");
+                tracing::debug!(path = %handle.path(), %error, "cannot break the leases on the folder of a new file");
             }
         }
     }
@@ -81,7 +81,7 @@ impl Target {
             let path = handle.path();
             // Boxed, so that requests that succeed do not carry its size.
             if let Err(error) = Box::pin(report_and_take_back(caller, share, handle)).await {
-                tracing::debug!(target: "smb_service::create::target", %path, %error, "cannot remove the file that a failed open made; the file remains");
+                tracing::debug!(%path, %error, "cannot remove the file that a failed open made; the file remains");
             }
         }
     }
@@ -112,8 +112,7 @@ async fn take_back(caller: &mut Caller<'_>, share: &Arc<Share>, handle: Arc<Hand
     let mut pending = caller.service.table.begin_open(alone);
     let id = if pending.parked().await {
         // Unless it waits for a lent folder or a promise, somebody has the file open. Dropping the request takes it back.
-        let may_be_lent = caller.service.may_have_lent_folders(&share.config());
-        let patience = 2 * if may_be_lent { lease::limits::CUSTODY } else { lease::limits::FREE_USE };
+        let patience = 2 * lease::limits::CUSTODY;
         let Ok(opened) = tokio::time::timeout(patience, pending.answer()).await else { return Ok(()) };
         opened?.open
     } else {

@@ -69,11 +69,9 @@ impl Open {
         if self.opens_of_stream(caller).await?.iter().any(uses) { Err(IN_USE) } else { Ok(()) }
     }
 
-    /// The opens of this stream in the table. A service without a copy of the table knows of none.
+    /// The opens of this stream in the table.
     pub(super) async fn opens_of_stream(&self, caller: &Caller<'_>) -> Result<Vec<OpenInfo>> {
-        let (Some(near), key) = (&caller.service.near, self.key.clone()) else { return Ok(Vec::new()) };
-        near.read_newest(move |state| state.file_info(&key).map(|file| file.opens).unwrap_or_default())
-            .await
-            .ok_or(Error::Unavailable)
+        let key = self.key.clone();
+        caller.service.read_table(move |state| state.file_info(&key).map(|file| file.opens).unwrap_or_default()).await
     }
 }

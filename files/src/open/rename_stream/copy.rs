@@ -29,10 +29,7 @@ impl Open {
         let outlasts = |own: &OpenInfo| {
             own.durable.is_some_and(|durable| durable.persistent || own.key.is_none() && own.oplock == OplockLevel::None)
         };
-        if caller.service.near.is_none()
-            || self.options.contains(CreateOptions::DELETE_ON_CLOSE)
-            || own.as_ref().is_some_and(outlasts)
-        {
+        if self.options.contains(CreateOptions::DELETE_ON_CLOSE) || own.as_ref().is_some_and(outlasts) {
             return Err(Unsupported.into());
         }
         Ok(own.map_or(SHARE_ALL, |own| own.share))

@@ -134,16 +134,6 @@ impl Descriptor {
         Some(self)
     }
 
-    /// Also limits what a new folder passes on. That keeps its files private on nodes that do not
-    /// know [`MODE_LIMITS_X`].
-    pub(crate) fn with_inheritance_within(mut self, mode: u32) -> Option<Descriptor> {
-        let is_limited = |entry: &Entry<'_>| entry.kind == ALLOWED && ![&self.owner[..], &CREATOR_OWNER].contains(&entry.sid);
-        let limit = |entry| if is_limited(&entry) { Entry { mask: limit_of_class(&entry, mode), ..entry } } else { entry };
-        let of_creator = Entry::allowed(&CREATOR_OWNER, AccessMask::FILE_ALL, INHERITABLE | INHERIT_ONLY);
-        self.list = encode(entries(&self.list).map(limit).chain([of_creator]))?;
-        Some(self)
-    }
-
     /// The ACL for a server that lets everybody traverse the `closed` folder above this file. Only
     /// those who may traverse it keep their rights.
     pub(crate) fn behind(mut self, closed: &Descriptor) -> Option<Descriptor> {

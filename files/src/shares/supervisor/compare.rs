@@ -128,7 +128,6 @@ impl Supervisor<'_> {
             if !defects.is_empty() || turn + 1 == TURNS {
                 break;
             }
-            // A member of an older version does not know the call.
             let answer =
                 self.others.take_probe_turn(&member.address, pb::TakeProbeTurnRequest { share, probe: number, turn: turn + 1 });
             if !answer.await.is_ok_and(|answer| answer.coherent) {

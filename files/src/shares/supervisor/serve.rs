@@ -31,7 +31,7 @@ impl Supervisor<'_> {
             return Ok(None);
         }
         let share = self.open(&folder).await?;
-        tracing::info!(target: "smb_service::shares::supervisor", share = self.slot.config().name, file_system = folder.describe(), "the share is served");
+        tracing::info!(share = self.slot.config().name, file_system = folder.describe(), "the share is served");
         self.report(folder.state(&share, relations, self.space(&folder).await));
         Ok(Some((folder, share)))
     }
@@ -99,6 +99,6 @@ fn is_late(begun: std::time::Instant) -> bool {
 
 pub(super) fn migrate(share: &Share) {
     if let Err(error) = share.volume.migrate() {
-        tracing::warn!(target: "smb_service::shares::supervisor", share = share.config().name, %error, "not all files with named streams have their ids stored; the node tries again at its next start");
+        tracing::warn!(share = share.config().name, %error, "not all files with named streams have their ids stored; the node tries again at its next start");
     }
 }

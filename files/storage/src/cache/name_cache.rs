@@ -145,7 +145,7 @@ impl NameCache {
             && let Err(errno) = fremovexattr(directory, MARK_XATTR)
             && errno != Errno::NODATA
         {
-            tracing::warn!(target: "smb_files::known", %errno, "cannot invalidate name caches; other nodes may briefly miss a new name in another letter case");
+            tracing::warn!(%errno, "cannot invalidate name caches; other nodes may briefly miss a new name in another letter case");
         }
     }
 

@@ -28,7 +28,6 @@ impl Handle {
     }
 
     /// Returns once the data and the attributes are on the disk.
-    #[doc(hidden)]
     pub fn flush_with_attributes(&self) -> Result<()> {
         if let Some(stream) = &self.stream {
             self.sync_all(&stream.file)?;
@@ -47,7 +46,6 @@ impl Handle {
     ///
     /// The error stays if the open `has_unsynced_changes`, because it may concern those changes.
     /// Any other descriptor that was open at the eviction still gets the error.
-    #[doc(hidden)]
     pub fn clear_error_of_eviction(&self, has_unsynced_changes: bool) {
         // Concurrent changes wait here. Otherwise this sync could clear their errors.
         self.late_errors.is_error_of_eviction_cleared.get_or_init(|| {
@@ -141,7 +139,6 @@ impl Handle {
     }
 
     /// Returns once this named stream and its name are on the disk. Its file is not synced.
-    #[doc(hidden)]
     pub fn flush_stream(&self) -> Result<()> {
         let Some(stream) = &self.stream else { return Ok(()) };
         self.sync_all(&stream.file)?;
@@ -150,7 +147,6 @@ impl Handle {
     }
 
     /// Returns once a new file and its name are on the disk. Unlike [`flush_with_names`](Handle::flush_with_names) it leaves the folders above alone.
-    #[doc(hidden)]
     pub fn flush_new(&self) -> Result<()> {
         if self.stream.is_some() {
             return self.flush_with_names();

@@ -84,7 +84,6 @@ impl HostFile {
 }
 
 /// The descriptor of a handle, for other handles of the same file.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct SharedFile {
     file: Arc<HostFile>,
@@ -108,7 +107,6 @@ impl Handle {
     ///
     /// A node does this after a failover. On CephFS a new writer waits until the lost node's mount
     /// has stored the file, or has been evicted.
-    #[doc(hidden)]
     pub fn with_write_access(mut self) -> Result<Handle> {
         match self.require_write_access() {
             Err(Error::AccessDenied) => return Ok(self),
@@ -125,13 +123,11 @@ impl Handle {
     }
 
     /// Its descriptor. No handle that shares it may write, because a failed write is reported to a descriptor only once.
-    #[doc(hidden)]
     pub fn shared_file(&self) -> SharedFile {
         SharedFile { file: Arc::clone(&self.file), write_access: self.write_access }
     }
 
     /// Closes its own descriptor and uses this one, if that still works and is of the same inode.
-    #[doc(hidden)]
     pub fn adopt(&mut self, shared: &SharedFile) -> bool {
         let inode =
             |file: &HostFile| identity::facts(file).ok().map(|facts| (facts.stx_dev_major, facts.stx_dev_minor, facts.stx_ino));
@@ -172,7 +168,7 @@ impl Drop for HostFile {
                 match mount::close(file) {
                     Ok(()) | Err(Error::NotFound) => {}
                     Err(error) => {
-                        tracing::error!(target: "smb_files::host_file", %volume, %error, "closing a file has failed; data written to it may be lost");
+                        tracing::error!(%volume, %error, "closing a file has failed; data written to it may be lost");
                     }
                 }
             }

@@ -73,7 +73,6 @@ impl Handle {
 
     /// Reserves space for a range, and extends the file to the end of the range. Fails with
     /// [`Error::Unsupported`] if the file system cannot reserve space.
-    #[doc(hidden)]
     pub fn reserve(&self, offset: u64, length: u64) -> Result<()> {
         self.check_space(offset..offset.saturating_add(length), &self.refresh(self.data()?)?)?;
         self.change_data(|file| match fallocate(file, FallocateFlags::empty(), offset, length) {
@@ -83,7 +82,6 @@ impl Handle {
     }
 
     /// Fails unless the stream could have this allocation size after it is emptied.
-    #[doc(hidden)]
     pub fn check_allocation(&self, bytes: u64) -> Result<()> {
         let facts = self.refresh(self.data()?)?;
         // This includes the metadata of all blocks, as `allocate` will after the truncation.

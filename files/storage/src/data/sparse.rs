@@ -30,7 +30,6 @@ impl Handle {
     }
 
     /// Makes zeroes as [`zero`](Handle::zero) does. With `frees` it makes a hole even in a file that is not marked sparse.
-    #[doc(hidden)]
     pub fn zero_range(&self, from: u64, to: u64, frees: bool) -> Result<u64> {
         let stat = self.stat()?;
         let end = to.min(stat.size);
@@ -54,7 +53,6 @@ impl Handle {
     }
 
     /// The start of the next hole or data from an offset on, and the file's size. None if there is none before the end.
-    #[doc(hidden)]
     pub fn seek(&self, offset: u64, for_hole: bool) -> Result<Option<(u64, u64)>> {
         let size = self.stat()?.size;
         if offset >= size {

@@ -21,7 +21,6 @@ fn draft_name(file: FileId) -> String {
 
 impl Handle {
     /// Opens a stream of this handle's file; without a name, the unnamed one. The new handle keeps the times that this one keeps.
-    #[doc(hidden)]
     pub fn open_sibling(&self, name: Option<&Name>) -> Result<Handle> {
         if !self.path().is_root() {
             // Another client may have renamed the file.
@@ -37,7 +36,6 @@ impl Handle {
     }
 
     /// Makes an empty stream that gets this name from [`publish_draft`](Handle::publish_draft).
-    #[doc(hidden)]
     pub fn draft_stream(&self, name: &Name) -> Result<Handle> {
         let file = self.open_sibling(None)?;
         hidden_folder::directory(self.volume.streams(), &self.id.to_string())?;
@@ -48,7 +46,6 @@ impl Handle {
     }
 
     /// Gives the draft its name. With `replace`, the stream that has the name is deleted.
-    #[doc(hidden)]
     pub fn publish_draft(&self, replace: bool) -> Result<()> {
         let name = self.stream_name().ok_or(Error::InvalidParameter)?;
         let directory = self.volume.stream_directory(self.id)?.ok_or(Error::NotFound)?;
@@ -71,13 +68,11 @@ impl Handle {
     }
 
     /// Removes the file's draft, if it has one.
-    #[doc(hidden)]
     pub fn discard_draft(&self) -> Result<()> {
         self.volume.remove_draft(self.id)
     }
 
     /// Refuses changes of data through this handle, or allows them again. Waits for the changes that are under way.
-    #[doc(hidden)]
     pub fn set_moving(&self, moving: bool) {
         *self.is_moving.write() = moving;
     }

@@ -27,7 +27,6 @@ const CTIME_SETTLED_AFTER: Duration = Duration::from_secs(1);
 const SMALL_FILE_BYTES: u64 = 1 << 20;
 
 /// The metadata of a file at the moment at which the node opened or made it.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct FirstLook {
     pub(super) facts: Statx,
@@ -41,7 +40,6 @@ pub struct FirstLook {
 }
 
 /// A handle that answers from its [`FirstLook`]. It is for the checks that follow an open at once.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct JustOpened(pub(crate) Handle);
 
@@ -139,7 +137,6 @@ impl Handle {
 
     /// The attributes for the answer to an open that the table has granted. If the client
     /// `uses_data`, the same refresh also serves its first read or write.
-    #[doc(hidden)]
     pub fn stat_after_grant(&self, look: Option<&FirstLook>, uses_data: bool) -> Result<Stat> {
         let Some(look) = look else { return self.stat() };
         let (volume, cache) = (&self.volume, self.mount_cache());

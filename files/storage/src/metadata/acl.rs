@@ -95,7 +95,6 @@ impl AclTag {
     /// Marks the bits about which a stored ACL alone decides (docs/modes.md). No account has this
     /// gid. Only a file's owner can set a POSIX ACL, whereas each writer can set `user.*`
     /// attributes.
-    #[doc(hidden)]
     pub const WITHHELD: AclTag = AclTag::Group(u32::MAX - 2);
 
     fn parts(self) -> (u16, u32) {

@@ -38,7 +38,7 @@ impl Handle {
     /// Sets the attribute after a name was changed, added or removed. A failure is logged, because the client has to learn that the name has changed.
     pub fn note_names_changed(&self) {
         if let Err(error) = self.set_archive() {
-            tracing::warn!(target: "smb_files::archive", file = %self.key(), %error, "cannot set the archive attribute after a change of name; a backup may skip the file");
+            tracing::warn!(file = %self.key(), %error, "cannot set the archive attribute after a change of name; a backup may skip the file");
         }
     }
 }

@@ -27,7 +27,6 @@ impl Attributes {
     /// FILE_ATTRIBUTE_SPARSE_FILE. No client sets it with the others: it has a control of its own.
     pub const SPARSE: Attributes = Attributes(0x0200);
     /// A symbolic link or another special file. It is never stored.
-    #[doc(hidden)]
     pub const REPARSE_POINT: Attributes = Attributes(0x0400);
     /// FILE_ATTRIBUTE_OFFLINE.
     pub const OFFLINE: Attributes = Attributes(0x1000);

@@ -120,7 +120,7 @@ impl KnownLayouts {
 impl Volume {
     /// True if the files that this node makes get a bundle.
     pub(crate) fn makes_bundles(&self) -> bool {
-        self.mount().is_remote() && self.cluster().is_some_and(crate::Cluster::reads_bundles)
+        self.mount().is_remote() && self.cluster().is_some()
     }
 
     /// Reads a file's bundle. None if the file has none, or if the bundle is known to lack `part`.

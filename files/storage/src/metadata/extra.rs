@@ -155,7 +155,7 @@ impl Handle {
         }
         let descriptor = self.volume.extra(&self.file, self.id, Extra::SecurityDescriptor)?;
         let may_help = extra == Extra::ExtendedAttributes && bytes.len() <= EXTRA_BYTES_MAX && !descriptor.is_empty();
-        let kept = may_help && self.volume.is_upgraded() && move_out(&descriptor)? && self.keep_if_fits(extra, bytes)?;
+        let kept = may_help && move_out(&descriptor)? && self.keep_if_fits(extra, bytes)?;
         if kept { Ok(()) } else { Err(Error::AttributesTooLarge) }
     }
 

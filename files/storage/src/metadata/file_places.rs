@@ -179,7 +179,6 @@ impl Volume {
     }
 
     /// Writes the records that [`Handle::note_place`](crate::Handle::note_place) has left in memory.
-    #[doc(hidden)]
     pub fn save_places(&self) -> Result<()> {
         let own = self.file_places();
         let mut journal = own.journal.lock();
@@ -237,7 +236,7 @@ impl Volume {
     fn close_journal(&self, journal: &mut Journal) {
         let unconfirmed = std::mem::take(&mut journal.unconfirmed);
         if let Some(Err(error)) = journal.file.take().map(mount::close) {
-            tracing::warn!(target: "smb_files::places", %error, "cannot store the records of NFS file handles; the node tries again with the next record");
+            tracing::warn!(%error, "cannot store the records of NFS file handles; the node tries again with the next record");
             self.file_places().unsaved.lock().extend(unconfirmed);
         }
     }
@@ -309,7 +308,7 @@ impl Volume {
             // Another node was quicker, or there is nothing yet.
             Ok(()) | Err(Error::NotFound) => {}
             Err(error) => {
-                tracing::warn!(target: "smb_files::places", %error, "cannot tidy the records of NFS file handles; they take more room");
+                tracing::warn!(%error, "cannot tidy the records of NFS file handles; they take more room");
             }
         }
         self.file_places().is_merging.store(false, Ordering::Release);

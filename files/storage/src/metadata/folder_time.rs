@@ -23,7 +23,7 @@ impl Mount {
             && let Err(error) = self.note_folder_time(folder, SystemTime::now())
         {
             // The name is changed, so the client's request has succeeded.
-            tracing::warn!(target: "smb_files::folder_time", %error, "cannot store the time of a folder's change; other nodes show it late");
+            tracing::warn!(%error, "cannot store the time of a folder's change; other nodes show it late");
         }
     }
 

@@ -1,7 +1,7 @@
 //! Finds a file by its id, for the file handles of NFS. The host finds files only by their paths.
 //!
 //! `.tenure/places/XX/ID` is a symbolic link with the text `FOLDER/INODE/NAME`, for each folder whose id a client has been given. Other files have
-//! [compact records](super::file_places), or such a link if a node has seen them below rule level 18. A record is only a hint: the node checks the
+//! [compact records](super::file_places), or such a link from an older version. A record is only a hint: the node checks the
 //! id of what it finds. If a program on the host has renamed the file, the node searches the volume for the inode number.
 
 use std::collections::HashMap;
@@ -52,8 +52,6 @@ struct IndexEntry {
 pub(crate) struct HandleIndex {
     /// Renames and deletions update the records. Otherwise they spare the calls.
     are_kept: AtomicBool,
-    /// Every node reads the compact records, so files need no links.
-    are_compact: AtomicBool,
     /// The newer and the older generation. Each record has the time of its writing.
     remembered: Mutex<[HashMap<FileId, (IndexEntry, Duration)>; 2]>,
     /// The names of the folder that the node has last read for a compact record, by their hashes. After a failover clients ask for many of them.
@@ -121,16 +119,6 @@ impl Volume {
         self.handle_index().are_kept.store(keep, Ordering::Relaxed);
     }
 
-    /// Says whether every node reads the compact records.
-    #[doc(hidden)]
-    pub fn keep_places_compact(&self, compact: bool) {
-        self.handle_index().are_compact.store(compact, Ordering::Relaxed);
-    }
-
-    fn has_compact_places(&self) -> bool {
-        self.handle_index().are_compact.load(Ordering::Relaxed) && !self.is_read_only()
-    }
-
     /// Opens a file, folder or special file whose place has been recorded. [`Error::NotFound`] if it is gone.
     pub fn open_by_id(&self, id: FileId) -> Result<Object> {
         if let Some(found) = if_there(self.open_recorded(id))? {
@@ -151,7 +139,6 @@ impl Volume {
     }
 
     /// Opens a file by its id, and does not search the volume. [`Error::NotFound`] if the file is not at its recorded place.
-    #[doc(hidden)]
     pub fn open_recorded(&self, id: FileId) -> Result<FoundObject> {
         let root = self.root()?.id;
         let found = match self.open_linked(id, root)? {
@@ -232,7 +219,7 @@ impl Volume {
             return;
         };
         let update = || {
-            if !(kind == Kind::File && self.has_compact_places()) && self.read_place(id)?.is_none() {
+            if (kind != Kind::File || self.is_read_only()) && self.read_place(id)?.is_none() {
                 return Ok(());
             }
             if self.handle_index().get(*parent).is_none() {
@@ -242,7 +229,7 @@ impl Volume {
             self.save_places()
         };
         if let Err(error) = update() {
-            tracing::warn!(target: "smb_files::places", %error, file = %id, "cannot record the new name of a file; NFS requests for it will need a search");
+            tracing::warn!(%error, file = %id, "cannot record the new name of a file; NFS requests for it will need a search");
         }
     }
 
@@ -252,18 +239,18 @@ impl Volume {
             return;
         }
         self.handle_index().forget([id]);
-        if self.has_compact_places() {
+        if !self.is_read_only() {
             self.add_place(Place::deleted(id));
         }
-        // With compact records, only older files have a symbolic link as their record. `sweep_links`
+        // Only an older version has given a file a symbolic link as its record. `sweep_links`
         // removes those later.
-        let may_have_link = kind == Kind::Directory || !self.has_compact_places();
+        let may_have_link = kind == Kind::Directory;
         let unlinked = match if may_have_link { unlinkat(self.hidden(), record_of(id), AtFlags::empty()) } else { Ok(()) } {
             Err(Errno::NOENT) => Ok(()),
             unlinked => unlinked.map_err(Error::from),
         };
         if let Err(error) = self.save_places().and(unlinked) {
-            tracing::warn!(target: "smb_files::places", %error, file = %id, "cannot remove the record of a deleted file; it still takes room");
+            tracing::warn!(%error, file = %id, "cannot remove the record of a deleted file; it still takes room");
         }
     }
 
@@ -308,7 +295,7 @@ impl Volume {
     }
 
     fn write_place(&self, (id, kind): (FileId, Kind), indexed: IndexEntry) -> Result<()> {
-        if kind == Kind::File && self.has_compact_places() {
+        if kind == Kind::File && !self.is_read_only() {
             self.add_place(Place {
                 id,
                 written: now(),
@@ -357,7 +344,6 @@ impl Volume {
 
 impl Handle {
     /// Like [`note_place`](Handle::note_place), for a file of this folder that is not open.
-    #[doc(hidden)]
     pub fn note_place_of(&self, name: &Name, file: &UnopenedFile) -> Result<()> {
         self.volume.note_place((file.id, Kind::File), IndexEntry { folder: self.id, inode: file.inode(), name: name.clone() })
     }
@@ -368,7 +354,6 @@ impl Handle {
     }
 
     /// Notes the place of one of many files in memory. The caller then writes them all with [`Volume::save_places`].
-    #[doc(hidden)]
     pub fn note_place(&self) -> Result<()> {
         let Location { parent, mut names } = self.location();
         let Some(name) = names.pop() else { return Ok(()) };

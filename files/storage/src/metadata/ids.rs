@@ -104,7 +104,7 @@ impl Volume {
         OpenEntry { fd, facts, .. }: &OpenEntry,
         bundle: Option<Bundle>,
     ) -> Result<(FileId, Option<Bundle>)> {
-        let is_usual = self.is_upgraded() && self.is_on_top_device(facts) && !self.mount().inodes_differ();
+        let is_usual = self.is_on_top_device(facts) && !self.mount().inodes_differ();
         if let Some(generations) = self.generations().filter(|_| is_usual) {
             let id = identity::id_by_birth(facts).unwrap_or_else(|| identity::id_of(facts.stx_ino, rand::random()));
             let stored = Stored { id, inode: facts.stx_ino, generation: generations.current() };
@@ -196,18 +196,14 @@ impl Volume {
 
     fn first_id(&self, file: BorrowedFd<'_>, facts: &Statx, inode: u64, generations: &Generations) -> Result<FileId> {
         let with_streams = self.computed_id_with_streams(file, facts)?;
-        let inode_is_unique = inode == facts.stx_ino && (generations.earlier().is_empty() || !self.is_upgraded());
+        let inode_is_unique = inode == facts.stx_ino && generations.earlier().is_empty();
         let to_store = |id| {
             let stored = Stored { id, inode, generation: generations.current() };
             if with_streams.is_some() || inode_is_unique { stored } else { stored.with_derived_id() }
         };
         let computed = with_streams.or(identity::computed_ids(file, facts)?.next());
-        let id = match computed {
-            Some(id) => Ok(id),
-            None if self.is_upgraded() => Ok(identity::id_of(facts.stx_ino, rand::random())),
-            None => identity::file_id(file, facts),
-        };
-        match id.and_then(|id| self.store(file, facts, IdAttribute { stored: to_store(id), bundle: None }, XattrFlags::CREATE)) {
+        let id = computed.unwrap_or_else(|| identity::id_of(facts.stx_ino, rand::random()));
+        match self.store(file, facts, IdAttribute { stored: to_store(id), bundle: None }, XattrFlags::CREATE) {
             // Another node or thread was quicker.
             Err(Error::Exists) => {
                 identity::synced_facts(file)?;
@@ -246,9 +242,6 @@ impl Volume {
         } else if let Some(id) = self.computed_id_with_streams(file, facts)?.filter(|id| *id != old.id) {
             // An older version has served the file since it was copied.
             Stored { id, ..same }
-        } else if !self.is_upgraded() && inode == facts.stx_ino {
-            // Older nodes compute this id, and all nodes have to agree.
-            Stored { id: identity::file_id(file, facts)?, ..same }
         } else if generations.earlier().contains(&old.generation) && self.claim(same, old.inode)? {
             same
         } else {
@@ -298,7 +291,7 @@ impl Volume {
                 // A file that was made after the restore has none.
                 Ok(()) | Err(Errno::NOENT) => {}
                 Err(errno) => {
-                    tracing::warn!(target: "smb_files::ids", %errno, file = %id, "cannot remove a deleted file's claim on its id; it still uses space");
+                    tracing::warn!(%errno, file = %id, "cannot remove a deleted file's claim on its id; it still uses space");
                 }
             }
         }

@@ -30,7 +30,6 @@ struct KeptChange {
 
 impl Handle {
     /// Says whether changes through this handle leave the change time as it is.
-    #[doc(hidden)]
     pub fn keep_changed(&self, keep: bool) -> Result<()> {
         if !keep {
             *self.kept.changed.lock() = None;
@@ -49,7 +48,6 @@ impl Handle {
     }
 
     /// Says whether reads and writes through this handle leave the access time as it is.
-    #[doc(hidden)]
     pub fn keep_accessed(&self, keep: bool) -> Result<()> {
         self.kept.writes_access.store(!keep, Ordering::Relaxed);
         let mut flags = fcntl_getfl(&self.file)?;
@@ -70,7 +68,6 @@ impl Handle {
     }
 
     /// Changes attributes or times. The change time moves unless this handle keeps it.
-    #[doc(hidden)]
     pub fn change_metadata(&self, change: impl FnOnce(&Handle) -> Result<()>) -> Result<()> {
         if !self.keeps_changed() {
             return change(self);

@@ -10,7 +10,6 @@ use std::os::fd::OwnedFd;
 use lease::FileId;
 use rustix::io::Errno;
 
-use crate::cluster::Cluster;
 use crate::data::flush;
 use crate::error::{Error, Result};
 use crate::names::name::Name;
@@ -65,7 +64,7 @@ pub(crate) fn copy(from: &OwnedFd, to: &OwnedFd) -> Result<()> {
 impl Volume {
     /// Puts the attributes on the disk, so that a power cut cannot leave a marker without them.
     pub(super) fn store_large_attributes(&self, id: FileId, name: &str, bytes: &[u8]) -> Result<()> {
-        if bytes.len() > EA_BYTES_MAX || !self.cluster().is_none_or(Cluster::reads_large_attributes) {
+        if bytes.len() > EA_BYTES_MAX {
             return Err(Error::AttributesTooLarge);
         }
         let folder = hidden_folder::directory(self.streams(), &id.to_string())?;

@@ -29,7 +29,7 @@ impl Volume {
                 Ok(()) | Err(Error::NotFound | Error::AccessDenied) => Ok(ControlFlow::Continue(())),
                 Err(error) => Err(error),
             })?;
-            tracing::info!(target: "smb_files::migrate", volume = %self.id(), "all files with named streams have their ids stored; backups from now on keep the streams");
+            tracing::info!(volume = %self.id(), "all files with named streams have their ids stored; backups from now on keep the streams");
         }
         hidden_folder::directory(self.hidden(), MIGRATED).map(drop)
     }

@@ -22,7 +22,7 @@ const REFERENCE: u8 = 0xff;
 impl Volume {
     /// Puts a descriptor on the disk, and returns the value of the attribute that refers to it.
     pub(crate) fn store_descriptor(&self, bytes: &[u8]) -> Result<Vec<u8>> {
-        if bytes.len() > DESCRIPTOR_BYTES_MAX || !self.is_upgraded() {
+        if bytes.len() > DESCRIPTOR_BYTES_MAX {
             return Err(Error::DescriptorTooLarge);
         }
         let hash = Sha256::digest(bytes);

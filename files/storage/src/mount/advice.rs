@@ -49,7 +49,6 @@ pub(super) fn remedy(file_system: FileSystem, defect: Defect) -> &'static str {
 impl Abilities {
     /// A sentence for operators on an error of a share's folder, with advice if the error is the
     /// mount's. Only the kernel's list of mounts is read, so a hung mount cannot block the call.
-    #[doc(hidden)]
     pub fn explain_error(path: &Path, error: Error) -> String {
         if !matches!(error, Error::Io(_) | Error::Unsupported) {
             return error.to_string();

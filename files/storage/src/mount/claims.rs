@@ -49,7 +49,6 @@ pub struct Claims {
 }
 
 /// The inode and the change time of the folder that has a share's claims.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClaimsVersion {
     device: (u32, u32),
@@ -102,13 +101,11 @@ impl Claims {
     }
 
     /// True if a cluster has said that it may take long to answer.
-    #[doc(hidden)]
     pub fn is_slow(&self, cluster: &str) -> bool {
         self.names.iter().any(|name| name.strip_prefix(SLOW_PREFIX) == Some(cluster))
     }
 
     /// Tells other clusters that this one may take long to answer.
-    #[doc(hidden)]
     pub fn mark_as_slow(&mut self, cluster: &str) -> Result<()> {
         self.add_file(&[SLOW_PREFIX, cluster].concat())
     }

@@ -33,7 +33,6 @@ pub struct Declared {
     /// The mount drops its pages of a file soon after another one has written it. `ceph-fuse` does.
     pub(crate) drops_old_pages: bool,
     /// The storage behind the mount.
-    #[doc(hidden)]
     pub storage: Storage,
 }
 

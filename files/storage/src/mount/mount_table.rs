@@ -74,7 +74,6 @@ impl MountTable {
     }
 
     /// The folders on which something is mounted.
-    #[doc(hidden)]
     pub fn points(&self) -> impl Iterator<Item = &Path> {
         self.0.iter().map(|(_, _, point)| point.as_path())
     }

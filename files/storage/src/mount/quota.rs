@@ -83,13 +83,11 @@ impl Handle {
     }
 
     /// The disk quota of the user who owns this file or folder.
-    #[doc(hidden)]
     pub fn quota_of_owner(&self) -> Result<Option<Quota>> {
         self.user_quota(identity::facts(&self.file)?.stx_uid)
     }
 
     /// The sizes of the file system that it is on.
-    #[doc(hidden)]
     pub fn space(&self) -> Result<Space> {
         // The daemon of a FUSE mount may answer only for a folder.
         Space::of(self.nearest_folder()?)

@@ -56,7 +56,6 @@ fn renumbers(parent: &OwnedFd) -> Result<bool> {
 
 impl Mount {
     /// A sentence for operators on each shortcoming that matters to a share. Owners matter only with Unix permissions.
-    #[doc(hidden)]
     pub fn warnings(&self, is_unix: bool) -> Vec<&'static str> {
         let Shortcomings { ignores_owners, renumbers } = *self.shortcomings.read();
         let all = [
@@ -75,7 +74,6 @@ impl Mount {
     }
 
     /// True if the mount accepts a chown or a chmod, and does not carry it out.
-    #[doc(hidden)]
     pub fn ignores_owners(&self) -> bool {
         self.shortcomings.read().ignores_owners
     }

@@ -37,7 +37,6 @@ pub struct NewFile {
 }
 
 /// A file, folder or stream that a client's request is about to make.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub struct NewEntry<'a> {
     /// File or folder. A stream is a file.
@@ -103,7 +102,6 @@ impl Volume {
     ///
     /// # Errors
     /// [`Error::Unavailable`] if the table does not know the folder yet, and as [`create_with`](Volume::create_with).
-    #[doc(hidden)]
     pub fn create_announced(
         &self,
         path: &SmbPath,
@@ -134,7 +132,7 @@ impl Volume {
         }
         let permissions = permissions(&above)?;
         let asked_mode = permissions.mode & 0o777;
-        let is_marked = self.knows_unfinished_files() && (kind == Kind::File || chmod_keeps_setgid_in(&parent)?);
+        let is_marked = self.marks_unfinished_files() && (kind == Kind::File || chmod_keeps_setgid_in(&parent)?);
         let first_mode = if is_marked { unfinished_mode(asked_mode) } else { asked_mode };
         let owner = self.owner_at_creation(new, &permissions.rights);
         let attempt = || {
@@ -164,7 +162,6 @@ impl Volume {
     ///
     /// # Errors
     /// As for [`create_announced`](Volume::create_announced). It follows no symbolic link.
-    #[doc(hidden)]
     pub fn create_whole_folder(
         &self,
         path: &SmbPath,
@@ -234,7 +231,7 @@ impl Volume {
         if let Some(maker) = new.maker.filter(|_| bundle.is_none())
             && let Err(error) = handle.set_extra(Extra::Maker, &maker)
         {
-            tracing::debug!(target: "smb_service::create::find", path = %handle.path(), %error, "cannot store the CreateGuid; a replay after failover may say the file existed");
+            tracing::debug!(path = %handle.path(), %error, "cannot store the CreateGuid; a replay after failover may say the file existed");
         }
         if bundle.is_none() && record != usual {
             self.write_record(&handle.file, id, &record)?;
@@ -248,7 +245,7 @@ impl Volume {
         // Some file systems drop the sticky bit. A folder there still has to get its owner's right
         // to execute.
         let lacks_execute = kind == Kind::Directory && limited_mode & !u32::from(facts.stx_mode) & OWNER_EXECUTES != 0;
-        match (self.is_unix(), looks_unfinished(&facts) || lacks_execute && self.knows_unfinished_files()) {
+        match (self.is_unix(), looks_unfinished(&facts) || lacks_execute && self.marks_unfinished_files()) {
             (true, true) => handle.finish_with_rights(rights, &facts, limited_mode)?,
             (true, false) => handle.apply(rights, &facts, true)?,
             (false, true) => fchmod(&handle.file, Mode::from_raw_mode(limited_mode))?,

@@ -288,7 +288,7 @@ impl Directory {
     fn finished_child(&self, fd: OwnedFd) -> Result<Directory> {
         let facts = identity::facts(&fd)?;
         let child = Directory::with_facts(fd, &facts, false, &self.volume)?;
-        if child.is_unfinished(&facts)? && self.volume.knows_unfinished_files() { Err(Error::PathNotFound) } else { Ok(child) }
+        if child.is_unfinished(&facts)? && self.volume.marks_unfinished_files() { Err(Error::PathNotFound) } else { Ok(child) }
     }
 
     fn open_folder(&self, name: &Name) -> Result<(Directory, Name)> {

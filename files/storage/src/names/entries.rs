@@ -103,7 +103,7 @@ impl Mount {
 pub(crate) fn store_hint(file: impl AsFd, name: &str, value: &[u8]) -> Result<()> {
     match fsetxattr(file, name, value, XattrFlags::empty()).map_err(Error::from) {
         Err(error @ (Error::Unsupported | Error::AccessDenied | Error::DiskFull)) => {
-            tracing::debug!(target: "smb_files::entries", %error, name, "cannot set an attribute; other nodes may show a cached name or time for a moment");
+            tracing::debug!(%error, name, "cannot set an attribute; other nodes may show a cached name or time for a moment");
             Ok(())
         }
         stored => stored,

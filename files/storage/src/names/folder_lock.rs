@@ -8,7 +8,7 @@ use lease::{FileId, FileKey};
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-use crate::cluster::{Cluster, ClusterLock};
+use crate::cluster::ClusterLock;
 use crate::error::{Error, Result};
 use crate::mutation::Mutation;
 use crate::sys::{FlockOperation, flock};
@@ -47,7 +47,7 @@ pub(crate) struct Exclusive<'a> {
 
 impl Volume {
     /// Waits for a lock on the file or folder with this id. On a cluster file system the lease table grants it: `flock` of a folder succeeds there
-    /// without reaching other nodes. The `flock` is taken too while older nodes may run, since they know no other lock.
+    /// without reaching other nodes.
     pub(crate) fn exclusive<'a>(&self, file: &'a impl AsFd, id: FileId, guarded: Guarded) -> Result<Exclusive<'a>> {
         let key = FileId::from_u128(xxh3_128_with_seed(&id.to_bytes(), guarded as u64));
         let cluster = self.cluster().filter(|_| self.mount().locks_in_table() && !Mutation::LocksOnlyLocally.is_on());
@@ -60,7 +60,7 @@ impl Volume {
         let frequent = matches!(guarded, Guarded::Names);
         let table =
             cluster.map(|cluster| cluster.lock(FileKey { volume: self.id(), file: key, stream: None }, frequent)).transpose()?;
-        Ok(Exclusive { host: (!cluster.is_some_and(Cluster::locks_suffice)).then(|| exclusive(file)), table, turn })
+        Ok(Exclusive { host: cluster.is_none().then(|| exclusive(file)), table, turn })
     }
 }
 
@@ -105,11 +105,11 @@ pub(crate) fn exclusive(file: &impl AsFd) -> Locked<'_> {
             Err(Errno::INTR) => {}
             Err(Errno::WOULDBLOCK) if Instant::now() < deadline => wait_for_other(|| thread::sleep(RETRY_INTERVAL)),
             Err(Errno::WOULDBLOCK) => {
-                tracing::warn!(target: "smb_files::lock", "timed out waiting for another process's flock on a directory; changing names without the lock");
+                tracing::warn!("timed out waiting for another process's flock on a directory; changing names without the lock");
                 return Locked { file, result: Flock::TimedOut };
             }
             Err(errno) => {
-                tracing::debug!(target: "smb_files::lock", %errno, "cannot flock a directory; changing names without the lock");
+                tracing::debug!(%errno, "cannot flock a directory; changing names without the lock");
                 return Locked { file, result: Flock::Failed };
             }
         }
@@ -120,7 +120,7 @@ impl Drop for Locked<'_> {
     fn drop(&mut self) {
         if self.result == Flock::Held && flock(self.file, FlockOperation::Unlock).is_err() {
             // The lock ends with the descriptor, which its owner drops next.
-            tracing::debug!(target: "smb_files::lock", "cannot unlock a directory; the lock ends when its descriptor is closed");
+            tracing::debug!("cannot unlock a directory; the lock ends when its descriptor is closed");
         }
     }
 }

@@ -79,7 +79,6 @@ impl Listing {
     }
 
     /// With `shown`, symbolic links and other special files are listed as reparse points.
-    #[doc(hidden)]
     pub fn show_specials(&mut self, shown: bool) {
         self.shows_specials = shown;
     }

@@ -40,7 +40,6 @@ impl Handle {
     }
 
     /// Like [`is_lost`](Handle::is_lost), but a change by the host can show a second late.
-    #[doc(hidden)]
     pub fn seems_lost(&self) -> bool {
         matches!(self.locate_as_cached(), Err(Error::NotFound))
     }

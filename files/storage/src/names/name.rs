@@ -25,7 +25,6 @@ pub struct Name {
 }
 
 /// How a client compares a new name with those of its folder.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Case {
     /// A name is taken in any case, as on Windows.

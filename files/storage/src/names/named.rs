@@ -17,7 +17,6 @@ use crate::sys::Statx;
 use crate::volume::Volume;
 
 /// A name in a folder.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Link {
     /// The folder.
@@ -27,7 +26,6 @@ pub struct Link {
 }
 
 /// The entry whose name changes.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub enum Named<'a> {
     /// A file or a folder.
@@ -37,16 +35,13 @@ pub enum Named<'a> {
 }
 
 /// The folders whose entries a call has changed.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct ChangedFolders(pub(crate) Vec<Arc<File>>);
 
 /// Says whether the node may still change files. A change asks right before its system call, since it may have waited for a lock.
-#[doc(hidden)]
 pub type Permit<'a> = &'a dyn Fn() -> bool;
 
 /// Says whether the lease table knows that the node makes files in the folder with this id. If not, it has the table told.
-#[doc(hidden)]
 pub type Announce<'a> = &'a dyn Fn(FileId) -> bool;
 
 pub(crate) fn permitted(permit: Permit<'_>) -> Result<()> {

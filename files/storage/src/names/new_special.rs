@@ -24,7 +24,6 @@ const UNFINISHED: &str = ".tenure-new-link";
 const FIRST_MODE: Mode = Mode::RUSR.union(Mode::WUSR);
 
 /// A special file that is about to be made.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct NewSpecial {
     /// Its kind.
@@ -48,7 +47,6 @@ impl Volume {
     }
 
     /// Makes a special file if the path of `link` still leads into its folder.
-    #[doc(hidden)]
     pub fn create_special_exactly(
         &self,
         link: &Link,
@@ -77,7 +75,6 @@ impl Volume {
     }
 
     /// Sets the owners and the mode of a special file, as far as a lost node did not get to that.
-    #[doc(hidden)]
     pub fn finish_special(&self, special: &Special, owners: Option<(u32, u32)>, mode: Option<u32>) -> Result<()> {
         let Some(owners) = owners else { return Ok(()) };
         self.with_special(special, |parent, name| {
@@ -100,7 +97,6 @@ impl Volume {
     ///
     /// # Errors
     /// [`Error::NotEmpty`]; [`Error::NotFound`] if the entry has lost that name.
-    #[doc(hidden)]
     pub fn replace_by_special(&self, old: Named<'_>, link: &Link, new: &NewSpecial, permit: Permit<'_>) -> Result<ChangedFolders> {
         let (parent, _, name) = self.folder_of(link)?;
         let (lock, unfinished) = (parent.changing()?, Name::file(UNFINISHED)?);

@@ -31,7 +31,6 @@ pub enum Object {
 }
 
 /// An entry that was opened for a client's request.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct FoundObject {
     /// The entry. It asks the mount at each call.
@@ -110,7 +109,6 @@ impl Volume {
     }
 
     /// The symbolic link that an SMB client means by a path, whose names may differ in case.
-    #[doc(hidden)]
     pub fn open_symlink(&self, path: &SmbPath) -> Result<Special> {
         let (parent, names, name) = self.parent_of(path, true)?.ok_or(Error::AccessDenied)?;
         let (name, _) = parent.find(name)?.ok_or(Error::NotFound)?;
@@ -150,7 +148,6 @@ impl Volume {
     }
 
     /// The special file at which a path ends or stops, and the number of names behind it.
-    #[doc(hidden)]
     pub fn first_special(&self, path: &SmbPath, case: Case) -> Result<Option<(Special, usize)>> {
         let Some((_, above)) = path.names().split_last() else { return Ok(None) };
         let folders = std::cell::Cell::new(0_usize);
@@ -172,7 +169,6 @@ impl Volume {
 
     /// A handle that only identifies a special file. The kernel refuses all reads and changes
     /// through it.
-    #[doc(hidden)]
     pub fn hold_special(&self, special: &Special) -> Result<Handle> {
         let link = Named::Special(special).link();
         let (parent, _, name) = self.folder_of(&link)?;
@@ -301,7 +297,6 @@ impl Handle {
     }
 
     /// Like [`entry`](Handle::entry), for a caller that needs the entry's metadata next.
-    #[doc(hidden)]
     pub fn entry_for_request(&self, name: &Name) -> Result<FoundObject> {
         self.want_names();
         Ok(self.open_entry(name, OpenMode::BY_NAME)?.into())
@@ -314,14 +309,12 @@ impl Handle {
     }
 
     /// The host's spelling of the entry that a client without POSIX means by this name.
-    #[doc(hidden)]
     pub fn name_in_any_case(&self, name: &Name) -> Result<Option<Name>> {
         Ok(self.as_directory()?.find(name)?.map(|(found, _)| found))
     }
 
     /// The uid, gid and mode of an entry that a listing of this folder has just refreshed, and its
     /// number of links.
-    #[doc(hidden)]
     pub fn owners_mode_and_links_of(&self, name: &Name) -> Result<[u32; 4]> {
         let facts = identity::facts_at(&self.file, name)?;
         Ok([facts.stx_uid, facts.stx_gid, u32::from(facts.stx_mode) & 0o7777, facts.stx_nlink])
@@ -333,7 +326,6 @@ impl Handle {
     }
 
     /// Like [`with_above`](Handle::with_above), for a handle that has forgotten the folders above.
-    #[doc(hidden)]
     pub fn with_above_now(&self) -> Result<Vec<Vec<u8>>> {
         Ok([self.above_now()?, vec![self.extra(crate::Extra::SecurityDescriptor)?]].concat())
     }
@@ -344,7 +336,6 @@ impl Handle {
     }
 
     /// The attributes for an NFS client, with the host's uid, gid and mode. It takes one call to the storage.
-    #[doc(hidden)]
     pub fn stat_as_on_host(&self) -> Result<(Stat, (u32, u32, u32))> {
         let (stat, facts) = match &self.first_look {
             Some(look) => self.stat_of_look(look, self.mount_cache())?,
@@ -355,7 +346,6 @@ impl Handle {
     }
 
     /// Has the node ask in the background for the promise of this folder's names, if it caches on this mount.
-    #[doc(hidden)]
     pub fn want_names(&self) {
         self.volume.want_cached(self.id, Kind::Directory);
     }

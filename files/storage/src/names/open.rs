@@ -106,14 +106,12 @@ impl Volume {
 
     /// Opens a file for a client's request, and reads its metadata on the way. With [`Case::Exact`]
     /// it works like [`open_exact`](Volume::open_exact), and a special file gives [`Error::Exists`].
-    #[doc(hidden)]
     pub fn open_for_request(&self, path: &SmbPath, case: Case) -> Result<JustOpened> {
         self.open_for_access(path, case, false)
     }
 
     /// Like [`open_for_request`](Volume::open_for_request). If the client `writes`, the file is
     /// open for writing at once.
-    #[doc(hidden)]
     pub fn open_for_access(&self, path: &SmbPath, case: Case, writes: bool) -> Result<JustOpened> {
         let is_file_itself = path.stream_name().is_none();
         let opening = OpenMode { writes: writes && is_file_itself, takes_first_look: is_file_itself, ..OpenMode::default() };

@@ -76,7 +76,6 @@ impl SmbPath {
     ///
     /// Linux separates names with slashes, and other clients with backslashes. So a backslash is
     /// part of a name only in a path that has a slash.
-    #[doc(hidden)]
     pub fn parse_posix(text: &str) -> Result<SmbPath> {
         if text.len() > PATH_UNITS_MAX {
             return Err(Error::TooLong);
@@ -103,7 +102,6 @@ impl SmbPath {
     }
 
     /// This path with other names. It keeps its stream part.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_names(self, names: Vec<Name>) -> SmbPath {
         SmbPath { names, ..self }
@@ -167,7 +165,6 @@ impl SmbPath {
 
     /// The path as operators know it from the host, without the short names that stand for names
     /// which SMB forbids.
-    #[doc(hidden)]
     pub fn for_operators(&self) -> String {
         let names = self.names.iter().map(|name| name.for_posix(true)).collect::<Vec<_>>().join("\\");
         self.stream_name().map_or_else(|| names.clone(), |stream| format!("{names}:{stream}"))

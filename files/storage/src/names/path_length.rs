@@ -9,7 +9,7 @@ use rustix::io::Errno;
 
 use super::directory::open_directory;
 use super::name::Name;
-use super::path::SmbPath;
+use super::path::{PATH_BYTES_MAX, SmbPath};
 use super::short_name::short_name;
 use super::{hidden_folder, tree};
 use crate::error::{Error, Result};
@@ -31,7 +31,7 @@ impl Volume {
     /// # Errors
     /// [`Error::TooLong`].
     pub fn check_length(&self, path: &SmbPath) -> Result<()> {
-        if path.to_string().len() > self.path_bytes_max() { Err(Error::TooLong) } else { Ok(()) }
+        if path.to_string().len() > PATH_BYTES_MAX { Err(Error::TooLong) } else { Ok(()) }
     }
 }
 
@@ -44,14 +44,15 @@ impl Handle {
     /// [`Error::TooLong`].
     pub fn check_move(&self, to: &SmbPath) -> Result<()> {
         self.volume.check_length(to)?;
-        let (bytes, bytes_max, begun) = (to.to_string().len(), self.volume.path_bytes_max(), Instant::now());
+        let bytes = to.to_string().len();
+        let begun = Instant::now();
         if self.kind() != Kind::Directory || bytes <= self.path().to_string().len() {
             return Ok(());
         }
         let mut longest = bytes;
         tree::walk(self.volume.mount(), &self.file, |_, _, more| {
             longest = longest.max(bytes + more);
-            if longest > bytes_max {
+            if longest > PATH_BYTES_MAX {
                 return Err(Error::TooLong);
             }
             Ok(if begun.elapsed() < SEARCH_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
@@ -71,7 +72,7 @@ impl Handle {
     pub fn table_path(&self) -> Arc<str> {
         let path = self.path();
         let text = path.to_string();
-        if text.len() <= self.volume.path_bytes_max() {
+        if text.len() <= PATH_BYTES_MAX {
             return text.into();
         }
         let shortened = |name: &Name| {
@@ -79,7 +80,7 @@ impl Handle {
             short.and_then(|short| Name::file(&short).ok()).unwrap_or_else(|| name.clone())
         };
         let mut text = SmbPath::of_names(path.names().iter().map(shortened).collect(), self.stream_name()).to_string();
-        while text.len() > self.volume.path_bytes_max() {
+        while text.len() > PATH_BYTES_MAX {
             text.pop();
         }
         text.into()

@@ -27,7 +27,6 @@ use crate::threads::Threads;
 use crate::volume::Volume;
 
 /// The SID S-1-9-1-2. A folder is a bin if its security descriptor has this group, so a bin stays private under any name.
-#[doc(hidden)]
 pub const BIN_GROUP: [u8; 16] = [1, 2, 0, 0, 0, 0, 0, 9, 1, 0, 0, 0, 2, 0, 0, 0];
 /// The path of the bin in the volume.
 const MARK_XATTR: &str = "user.tenure.bin";
@@ -39,7 +38,6 @@ const COUNTED_MAX: u32 = 20;
 const TRIES_MAX: u32 = 4;
 
 /// The name with a number before its extension, as in `report (2).docx`. The number 1 leaves it as it is.
-#[doc(hidden)]
 pub fn numbered(name: &Name, number: u32) -> Result<Name> {
     if number == 1 {
         return Ok(name.clone());
@@ -53,7 +51,6 @@ pub fn numbered(name: &Name, number: u32) -> Result<Name> {
 
 /// True for a name that a client gives a file which is deleted while one of its programs has it
 /// open. The client deletes that name at the last close.
-#[doc(hidden)]
 pub fn is_deletion_name(name: &Name) -> bool {
     let is_number = |rest: &str| rest.len() >= 4 && rest.chars().all(|c| c.is_ascii_hexdigit() || c == '.');
     let text = name.as_str();
@@ -61,7 +58,6 @@ pub fn is_deletion_name(name: &Name) -> bool {
 }
 
 /// How a file gets into a bin.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub struct ToBin<'a> {
     /// The bin.
@@ -83,7 +79,6 @@ fn names_for(name: &Name) -> impl Iterator<Item = Result<Name>> {
 
 impl Volume {
     /// The SID of a bin's user. None unless these are the permissions of a bin, as this volume gives them for a folder.
-    #[doc(hidden)]
     pub fn bin_owner<'a>(&self, permissions: &'a [u8]) -> Option<&'a [u8]> {
         let descriptor = if self.is_unix() { UnixRights::descriptor_in(permissions)? } else { permissions };
         let sid = |at: usize| {
@@ -97,7 +92,6 @@ impl Volume {
 
 impl Handle {
     /// True if the file lies in a bin, where a deletion is final.
-    #[doc(hidden)]
     pub fn is_in_bin(&self) -> Result<bool> {
         Ok(self.above_now()?.iter().any(|folder| self.volume.bin_owner(folder).is_some()))
     }
@@ -106,7 +100,6 @@ impl Handle {
     ///
     /// # Errors
     /// [`Error::NotSameDevice`] if no rename could take it there.
-    #[doc(hidden)]
     pub fn mark_for_bin(&self, bin: Option<&Handle>) -> Result<()> {
         let Some(bin) = bin else {
             return if xattr::get(&self.file, MARK_XATTR)?.is_some() { xattr::remove(&self.file, MARK_XATTR) } else { Ok(()) };
@@ -124,7 +117,6 @@ impl Handle {
     ///
     /// # Errors
     /// [`Error::AccessDenied`] if the mark names no bin any more.
-    #[doc(hidden)]
     pub fn marked_bin(&self) -> Result<Option<Handle>> {
         let is_plain = self.kind == Kind::File && self.stream.is_none();
         let Some(mark) = is_plain.then(|| xattr::get(&self.file, MARK_XATTR)).transpose()?.flatten() else { return Ok(None) };
@@ -139,20 +131,17 @@ impl Handle {
     }
 
     /// Notes the name under which the file is to appear in a bin.
-    #[doc(hidden)]
     pub fn note_former_name(&self, name: &Name) -> Result<()> {
         xattr::set(&self.file, FORMER_NAME_XATTR, name.host_bytes())
     }
 
     /// The name by which the user knows a file that is deleted under `name`.
-    #[doc(hidden)]
     pub fn name_for_bin(&self, name: &Name) -> Result<Name> {
         let former = if is_deletion_name(name) { xattr::get(&self.file, FORMER_NAME_XATTR)? } else { None };
         Ok(former.and_then(|bytes| Name::exact(&bytes).ok()).unwrap_or_else(|| name.clone()))
     }
 
     /// Puts the file into a bin, below the names of its folders. Also returns its name there.
-    #[doc(hidden)]
     pub fn move_to_bin(&self, how: ToBin<'_>, permit: Permit<'_>) -> Result<(ChangedFolders, Link)> {
         let ToBin { bin, from, .. } = how;
         let top = bin.path().parent().and_then(|bins| bins.parent()).unwrap_or_default();
@@ -177,7 +166,6 @@ impl Handle {
 
     /// Notes that a replaced file has only its link in a bin left, so that no NFS handle starts a
     /// search.
-    #[doc(hidden)]
     pub fn note_kept_as(&self, link: &Link) {
         let place = Location { parent: link.folder, names: link.path.names().to_vec() };
         self.inode.inspect(|inode| self.volume.note_move((self.id, self.kind), *inode, &place));
@@ -201,7 +189,6 @@ impl Handle {
 
     /// Classifies the entries of this recycle bin folder by `age`, without entering subfolders.
     /// A huge folder takes several calls, each with the `rest_after` of the one before.
-    #[doc(hidden)]
     pub fn bin_contents(&self, age: Duration, after: Option<&Name>) -> Result<BinContents> {
         let (folder, mut window) = (self.as_directory()?, WindowBuilder::new(LISTING_NAMES_MAX));
         let is_old = is_older(&self.refresh(&self.file)?, age);
@@ -229,7 +216,6 @@ impl Handle {
     }
 
     /// True if this file was moved into a bin more than this time ago, or if this is a folder.
-    #[doc(hidden)]
     pub fn has_expired(&self, age: Duration) -> Result<bool> {
         Ok(self.kind == Kind::Directory
             || is_older(&self.refresh(&self.file)?, age) && xattr::get(&self.file, MARK_XATTR)?.is_some())
@@ -260,7 +246,6 @@ fn is_older(facts: &Statx, age: Duration) -> bool {
 }
 
 /// The entries of one folder of a bin.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct BinContents {
     /// The files that have been in the bin for too long.

@@ -51,7 +51,6 @@ impl Handle {
     }
 
     /// Deletes it if the permit still holds when the node has the folder's lock.
-    #[doc(hidden)]
     pub fn unlink_if(&self, permit: Permit<'_>) -> Result<ChangedFolders> {
         if self.stream.is_some() {
             permitted(permit)?;
@@ -87,7 +86,6 @@ impl Volume {
     ///
     /// # Errors
     /// [`Error::NotFound`] or [`Error::PathNotFound`] if it does not; [`Error::NotEmpty`].
-    #[doc(hidden)]
     pub fn remove_exactly(&self, entry: Named<'_>, link: &Link, permit: Permit<'_>) -> Result<ChangedFolders> {
         let (parent, _, name) = self.folder_of(link)?;
         self.remove_in(&parent, name, entry, permit)
@@ -195,5 +193,5 @@ impl Volume {
 
 /// The name is gone all the same, and nobody will ask for this id again. What is left only takes space.
 fn warn_of_leftovers(id: FileId, error: Error) {
-    tracing::warn!(target: "smb_files::remove", %error, file = %id, "cannot remove a deleted file's streams or attributes; they still use space");
+    tracing::warn!(%error, file = %id, "cannot remove a deleted file's streams or attributes; they still use space");
 }

@@ -28,7 +28,6 @@ use crate::sys::{AtFlags, RenameFlags, Statx, linkat, renameat, renameat_with, u
 use crate::volume::Volume;
 
 /// A rename or a link, with the entries that the node has found for it.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Relocation {
     /// The name that the entry has.
@@ -109,14 +108,12 @@ impl Handle {
     }
 
     /// The name that the file has now.
-    #[doc(hidden)]
     pub fn present_link(&self) -> Result<Link> {
         self.locate().map(|_| Named::File(self).link())
     }
 
     /// The file's name as the node has cached it. A rename or a link with a wrong name fails, and
     /// drops that cache.
-    #[doc(hidden)]
     pub fn cached_link(&self) -> Result<Link> {
         self.locate_as_cached().map(|_| Named::File(self).link())
     }
@@ -127,7 +124,6 @@ impl Volume {
     ///
     /// # Errors
     /// [`Error::NotFound`], [`Error::PathNotFound`] or [`Error::Exists`] if they do not; and as [`Handle::rename`].
-    #[doc(hidden)]
     pub fn rename_exactly(&self, entry: Named<'_>, planned: &Relocation, permit: Permit<'_>) -> Result<ChangedFolders> {
         let ((source, old), target) = self.both_ends(planned)?;
         let lock = lock_both(&source, &target.parent)?;
@@ -184,7 +180,6 @@ impl Volume {
     }
 
     /// Gives an entry one more name, as [`rename_exactly`](Volume::rename_exactly) renames it.
-    #[doc(hidden)]
     pub fn link_exactly(&self, entry: Named<'_>, planned: &Relocation, permit: Permit<'_>) -> Result<ChangedFolders> {
         let ((source, old), target) = self.both_ends(planned)?;
         let lock = lock_both(&source, &target.parent)?;

@@ -25,14 +25,12 @@ impl Volume {
 
     /// The path that a client with the POSIX extensions means. A new name gets its real characters,
     /// so that NFS clients see the same.
-    #[doc(hidden)]
     pub fn respelled_for_posix(&self, path: SmbPath) -> Result<SmbPath> {
         self.respelled_by(path, Name::may_stand_for_another, posix_spelling)
     }
 
     /// Parses an operator's path, with backslashes between its names. A colon means a stream if that
     /// stream exists. Otherwise it is part of a name on the host, as in `run 10:30`.
-    #[doc(hidden)]
     pub fn typed_path(&self, text: &str) -> Result<SmbPath> {
         let exists = |path: &SmbPath| self.lookup(path).is_ok_and(|lookup| lookup.found.is_some());
         match SmbPath::parse(text) {
@@ -72,14 +70,12 @@ impl Name {
     }
 
     /// True if a POSIX client may mean another name of the host by this one.
-    #[doc(hidden)]
     pub fn may_stand_for_another(&self) -> bool {
         short_name::is_made(self) || self.host_text().contains(|c| ('\u{f001}'..='\u{f029}').contains(&c))
     }
 
     /// The name for a POSIX client's listing. It is a short name if the host's is not UTF-8, or
     /// has a backslash and `backslash_separates`.
-    #[doc(hidden)]
     pub fn for_posix(&self, backslash_separates: bool) -> &str {
         self.on_host().to_str().filter(|text| !(backslash_separates && text.contains('\\'))).unwrap_or(self.as_str())
     }
@@ -97,7 +93,6 @@ fn posix_spelling(folder: &Directory, name: &Name) -> Result<Option<Name>> {
 }
 
 /// Undoes the mapping of one name by a Mac, or by Linux' mount option `mapposix`.
-#[doc(hidden)]
 pub fn without_private_characters(name: &str) -> String {
     let ending = AT_THE_END.iter().find_map(|(private, plain)| Some(format!("{}{plain}", name.strip_suffix(*private)?)));
     for_host(ending.as_deref().unwrap_or(name))

@@ -68,7 +68,6 @@ impl Volume {
     }
 
     /// The absolute path of the root on this host, without symbolic links.
-    #[doc(hidden)]
     pub fn real_path(&self) -> Result<PathBuf> {
         Ok(path_of(self.root_fd()).read_link()?)
     }

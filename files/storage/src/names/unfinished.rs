@@ -21,7 +21,6 @@ const OWNER_READS: u32 = 0o400;
 pub(crate) const OWNER_EXECUTES: u32 = 0o100;
 
 /// The state of a file that [looked unfinished](Handle::looked_unfinished).
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CreationState {
     /// The file is finished, or has lost its name.
@@ -69,13 +68,11 @@ impl Directory {
 impl Handle {
     /// True if the entry was a folder or an empty file, and had the mode of an unfinished one when
     /// this handle opened it.
-    #[doc(hidden)]
     pub fn looked_unfinished(&self) -> bool {
         self.looked_unfinished
     }
 
     /// Waits a moment for the folder's lock, which a node keeps until its new file is finished.
-    #[doc(hidden)]
     pub fn await_creation(&self) -> Result<CreationState> {
         let link = Named::File(self).link();
         let folder = match self.volume.folder_of(&link) {
@@ -95,7 +92,6 @@ impl Handle {
 
     /// Removes the file, unless it has been finished or written meanwhile. True if it has removed
     /// it.
-    #[doc(hidden)]
     pub fn remove_unfinished(&self, permit: Permit<'_>) -> Result<bool> {
         let entry = Named::File(self);
         // The permit runs under the folder's lock, right before the unlink.
@@ -116,12 +112,13 @@ impl Handle {
 }
 
 impl Volume {
-    pub(crate) fn knows_unfinished_files(&self) -> bool {
-        self.cluster().is_some_and(crate::Cluster::knows_unfinished_files)
+    /// True if new entries are marked until they are finished. Only in a cluster does another node
+    /// remove what a lost one has left.
+    pub(crate) fn marks_unfinished_files(&self) -> bool {
+        self.cluster().is_some()
     }
 
     /// Opens the entries of a folder that look unfinished. It reads the attributes of every entry.
-    #[doc(hidden)]
     pub fn unfinished_in(&self, folder: &SmbPath) -> Result<Vec<Handle>> {
         let (directory, _) = self.directory(folder.names())?;
         let mut files = Vec::new();

@@ -26,16 +26,15 @@ impl Handle {
         let mut logged = self.volume.unlisted().0.lock();
         if logged.len() < LOGGED_MAX && logged.insert((self.id, name.clone())) {
             let (volume, folder) = (self.volume.id(), self.path().to_string());
-            tracing::warn!(target: "smb_files::left_out", %volume, ?folder, entry = ?name.on_host(), "clients do not see an entry: {}", self.why_left_out(facts));
+            tracing::warn!(%volume, ?folder, entry = ?name.on_host(), "clients do not see an entry: {}", self.why_left_out(facts));
             if logged.len() == LOGGED_MAX {
-                tracing::warn!(target: "smb_files::left_out", %volume, "further entries that clients do not see are not logged");
+                tracing::warn!(%volume, "further entries that clients do not see are not logged");
             }
         }
     }
 
     /// Logs why this folder cannot be deleted, if the client sees nothing in it. SMB can only tell
     /// the client that the folder is not empty.
-    #[doc(hidden)]
     pub fn log_if_looks_empty(&self, sees_specials: bool) -> Result<()> {
         let (folder, mut first) = (self.as_directory()?, None);
         for name in directory::names(&folder, Name::file)? {
@@ -54,7 +53,7 @@ impl Handle {
         }
         if let Some((name, why)) = first {
             let (volume, folder) = (self.volume.id(), self.path().to_string());
-            tracing::warn!(target: "smb_files::left_out", %volume, ?folder, entry = ?name.on_host(), "a folder that looks empty cannot be deleted until its entry is removed on the host: {why}");
+            tracing::warn!(%volume, ?folder, entry = ?name.on_host(), "a folder that looks empty cannot be deleted until its entry is removed on the host: {why}");
         }
         Ok(())
     }

@@ -13,7 +13,6 @@ use crate::sys::{FileType, Statx};
 use crate::volume::Volume;
 
 /// The metadata of a regular file that the node has not opened.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct UnopenedFile {
     /// Its id.
@@ -46,7 +45,6 @@ impl Handle {
     ///
     /// None in any other case, and after an error. The caller then opens the entry, which reports
     /// the error.
-    #[doc(hidden)]
     pub fn unopened_file(&self, name: &Name) -> Option<UnopenedFile> {
         let mount = self.volume.mount();
         if mount.is_remote() && !mount.is_only_ceph() || self.as_directory().ok()?.hides(name) {

@@ -31,7 +31,6 @@ pub struct Window<T> {
 
 impl<T: Ord> Window<T> {
     /// Builds a window from names in memory.
-    #[doc(hidden)]
     pub fn of_names<'a>(names: impl Iterator<Item = &'a Name>, select: impl Fn(&Name) -> Option<T>) -> Window<T> {
         let mut window = WindowBuilder::new(usize::MAX);
         names.filter_map(|name| Some((name, select(name)?))).for_each(|(name, entry)| window.add(name, entry));
@@ -87,7 +86,6 @@ impl<T: Ord> WindowBuilder<T> {
 
 impl Handle {
     /// Reads this folder, and returns the first of the entries that `select` makes of its names.
-    #[doc(hidden)]
     pub fn window<T: Ord>(&self, mut select: impl FnMut(&Name) -> Option<T>) -> Result<Window<T>> {
         self.want_names();
         let mut window = WindowBuilder::new(usize::MAX);
@@ -96,13 +94,11 @@ impl Handle {
     }
 
     /// All names in this folder that `is_meant` accepts. The others take no memory.
-    #[doc(hidden)]
     pub fn names_where(&self, is_meant: impl Fn(&Name) -> bool) -> Result<Vec<Name>> {
         self.as_directory()?.names()?.filter(|name| name.as_ref().map_or(true, &is_meant)).collect()
     }
 
     /// True if this folder has an entry that a client may see.
-    #[doc(hidden)]
     pub fn has_entries(&self) -> Result<bool> {
         Ok(self.as_directory()?.names()?.next().transpose()?.is_some())
     }

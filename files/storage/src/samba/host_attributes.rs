@@ -20,7 +20,6 @@ fn bytes_of(name: &[u8], value: &[u8]) -> usize {
 impl Handle {
     /// The host's attributes of this file, without the prefix `user.`. A converted file has none,
     /// because clients have worked on the copies since.
-    #[doc(hidden)]
     pub fn host_attributes(&self) -> Result<Vec<ClientAttribute>> {
         let names = match xattr::Names::of(&self.file) {
             // The node may only look at the file.
@@ -46,7 +45,6 @@ impl Handle {
     /// Replaces the host's attributes that were read as `before`. It adds no name, so a client
     /// cannot set an attribute that means something to the host. The caller holds the lock for the
     /// file's attributes.
-    #[doc(hidden)]
     pub fn replace_host_attributes(&self, before: &[ClientAttribute], after: &[ClientAttribute]) -> Result<()> {
         if after.iter().map(|(name, value)| bytes_of(name, value)).sum::<usize>() > BYTES_MAX {
             return Err(Error::AttributesTooLarge);

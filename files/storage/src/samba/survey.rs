@@ -41,7 +41,6 @@ impl Survey {
     }
 
     /// Looks at a folder, except for its folder of snapshots, which no client can open.
-    #[doc(hidden)]
     pub fn without(top: &Path, snapshots: Option<&Path>, within: Duration) -> Result<Survey> {
         let (begun, mut folders, mut count) = (Instant::now(), VecDeque::from([top.to_owned()]), 0);
         while let Some(folder) = folders.pop_front() {

@@ -53,14 +53,12 @@ impl Volume {
     }
 
     /// The names of the snapshots at the place of the last one that this node has taken.
-    #[doc(hidden)]
     pub fn ceph_snapshot_names(&self) -> Result<Vec<String>> {
         sys::list_owned(self.own_ceph_snapshots()?)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
     }
 
     /// Removes a snapshot of CephFS from the root, or else from the nearest folder above that has
     /// it.
-    #[doc(hidden)]
     pub fn remove_nearest_ceph_snapshot(&self, name: &str, may_be_above: bool) -> Result<()> {
         let mut levels = 0;
         while let Some(folder) = self.ceph_snapshots_above(levels)? {

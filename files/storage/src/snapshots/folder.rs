@@ -96,7 +96,6 @@ impl SnapshotFolder {
     }
 
     /// Keeps the snapshots of other shares from matching the pattern. Each name is a share's or its folder's, and comes with true if it is this share's.
-    #[doc(hidden)]
     #[must_use]
     pub fn among<'a>(mut self, names: impl IntoIterator<Item = (&'a str, bool)>) -> SnapshotFolder {
         // With a path behind the pattern, a snapshot is of a whole disk.
@@ -126,7 +125,6 @@ impl SnapshotFolder {
     }
 
     /// True if a node reads the time in a name with this text as UTC, and not as its local time.
-    #[doc(hidden)]
     pub fn is_named_in_utc(text: &str) -> bool {
         time::is_in_utc(text)
     }

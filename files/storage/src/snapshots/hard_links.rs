@@ -18,7 +18,6 @@ impl Handle {
     /// for a file with one name, and where the nodes see different inode numbers.
     ///
     /// The stored id would not do, because a copy on the host carries that of its original.
-    #[doc(hidden)]
     pub fn hard_link_id(&self, snapshot: u64) -> Result<Option<FileId>> {
         if self.kind == Kind::Directory || self.volume.live().is_none_or(|live| live.mount().inodes_differ()) {
             return Ok(None);
@@ -37,7 +36,6 @@ impl Handle {
 
 impl Volume {
     /// Like [`Handle::hard_link_id`], for any kind of entry.
-    #[doc(hidden)]
     pub fn hard_link_id(&self, object: &Object, snapshot: u64) -> Result<Option<FileId>> {
         match object {
             Object::File(file) => file.hard_link_id(snapshot),

@@ -38,7 +38,6 @@ impl NamedSnapshot {
 
 impl Volume {
     /// True if clients get previous versions as soon as there is a snapshot.
-    #[doc(hidden)]
     pub fn offers_versions(&self) -> Result<bool> {
         let is_named = self.snapshot_state().folder.read().is_some();
         Ok(self.snapshots_keep_rights() && (is_named || self.is_on_ceph()?))
@@ -46,7 +45,6 @@ impl Volume {
 
     /// Finds a snapshot of the whole volume without reading all the others. After none,
     /// [`named_snapshots`](Volume::named_snapshots) has the answer or the error.
-    #[doc(hidden)]
     pub fn find_snapshot_quickly(&self, name: &Name, resolve: Resolve<'_>) -> Option<NamedSnapshot> {
         let entry = Some(OsStr::from_bytes(name.host_bytes())).filter(|entry| *entry != "." && *entry != "..")?;
         let (folder, setting) = self.open_snapshots(resolve).ok()??;
@@ -55,7 +53,6 @@ impl Volume {
     }
 
     /// The snapshots that may have this folder.
-    #[doc(hidden)]
     pub fn named_snapshots(&self, path: &SmbPath, resolve: Resolve<'_>) -> Result<BTreeMap<Name, NamedSnapshot>> {
         let mut all = BTreeMap::new();
         let mut add = |depth: usize, snapshot: Snapshot| {
@@ -79,7 +76,6 @@ impl Volume {
 
     /// Opens a snapshot of the folder at `path`. Also returns the names from the root to the top of
     /// the snapshot. Fails with [`Error::NotFound`] if the snapshot was removed or replaced.
-    #[doc(hidden)]
     pub fn open_named(&self, wanted: &NamedSnapshot, path: &SmbPath, resolve: Resolve<'_>) -> Result<(Volume, Vec<Name>)> {
         let ((folder, setting), above, names) = if wanted.depth == 0 {
             (self.open_snapshots(resolve)?.ok_or(Error::NotFound)?, Vec::new(), Vec::new())

@@ -9,43 +9,24 @@ use super::restore::{copy, restored};
 use super::*;
 use crate::metadata::ids::ID_XATTR;
 use crate::metadata::xattr;
-use crate::{Case, Cluster, ClusterLock, Extra, HostView, Mount, NewEntry, NewFile, PATH_BYTES_MAX, Setting, UnixRights};
+use crate::{Case, Cluster, ClusterLock, Extra, HostView, Mount, NewEntry, NewFile, Setting, UnixRights};
 
 const ACL: &[u8] = b"\x01the first ACL";
 const MAKER: [u8; 16] = [7; 16];
 
 /// A cluster that grants every lock.
 #[derive(Debug)]
-pub(super) struct Nodes {
-    pub(super) read_bundles: bool,
-    pub(super) marks_files: bool,
-}
+pub(super) struct Nodes;
 
 impl Cluster for Nodes {
     fn lock(&self, _: FileKey, _: bool) -> Result<Box<dyn ClusterLock>> {
         Ok(Box::new(true))
     }
-
-    fn path_bytes_max(&self) -> usize {
-        PATH_BYTES_MAX
-    }
-
-    fn is_upgraded(&self) -> bool {
-        true
-    }
-
-    fn reads_bundles(&self) -> bool {
-        self.read_bundles
-    }
-
-    fn knows_unfinished_files(&self) -> bool {
-        self.marks_files
-    }
 }
 
 /// Serves the share as if it were on a cluster file system.
-fn remote(share: &Share, read_bundles: bool, view: HostView) -> Volume {
-    let (mount, cluster) = (Arc::new(Mount::new(true, false)), Arc::new(Nodes { read_bundles, marks_files: false }));
+fn remote(share: &Share, view: HostView) -> Volume {
+    let (mount, cluster) = (Arc::new(Mount::new(true, false)), Arc::new(Nodes));
     let setting = Setting { mount, cluster: Some(cluster), follow_symlinks: false };
     Volume::open_as(share.host(), VolumeId::new(1), setting, view).expect("a volume")
 }
@@ -59,7 +40,7 @@ fn make(volume: &Volume, name: &str, kind: Kind, acl: &[u8]) -> Handle {
 /// A share with the bundled file `f`.
 fn with_bundle() -> (Share, Handle) {
     let share = Share::new();
-    let file = make(&remote(&share, true, HostView::Windows), "f", Kind::File, ACL);
+    let file = make(&remote(&share, HostView::Windows), "f", Kind::File, ACL);
     (share, file)
 }
 
@@ -86,10 +67,11 @@ fn metadata(volume: &Volume, name: &str) -> (bool, Vec<u8>) {
 }
 
 #[test]
-fn a_new_file_gets_one_attribute_once_all_nodes_read_it() {
+fn a_new_file_gets_one_attribute_on_a_cluster_file_system() {
     let share = Share::new();
-    for (name, read_bundles, expected) in [("old", false, &["dos", "file", "maker", "sd"][..]), ("new", true, &["file"])] {
-        let file = make(&remote(&share, read_bundles, HostView::Windows), name, Kind::File, ACL);
+    let remote = remote(&share, HostView::Windows);
+    for (name, volume, expected) in [("local", &share.a, &["dos", "file", "maker", "sd"][..]), ("remote", &remote, &["file"])] {
+        let file = make(volume, name, Kind::File, ACL);
         assert_eq!(attribute_names(&file), expected);
         assert_eq!(metadata(&share.b, name), (true, ACL.to_vec()));
         assert_eq!(open(&share.b, name).expect("opened").extra(Extra::Maker), Ok(MAKER.to_vec()));
@@ -119,7 +101,7 @@ fn a_change_of_one_part_keeps_the_others() {
 #[test]
 fn the_acl_of_a_folder_and_a_long_acl_have_their_own_attribute() {
     let share = Share::new();
-    let volume = remote(&share, true, HostView::Windows);
+    let volume = remote(&share, HostView::Windows);
     for (name, kind, acl) in [("folder", Kind::Directory, ACL), ("long", Kind::File, &[1; 2000])] {
         assert_eq!(attribute_names(&make(&volume, name, kind, acl)), ["file", "sd"]);
         assert_eq!(metadata(&share.b, name), (true, acl.to_vec()));
@@ -144,7 +126,7 @@ fn a_copy_and_a_restore_keep_the_bundle() {
 #[test]
 fn a_bundled_acl_still_counts_with_unix_permissions() {
     let (share, _) = with_bundle();
-    let (_, rights) = metadata(&remote(&share, true, HostView::Unix), "f");
+    let (_, rights) = metadata(&remote(&share, HostView::Unix), "f");
     assert_eq!(UnixRights::decode(&rights).descriptor, ACL);
 }
 

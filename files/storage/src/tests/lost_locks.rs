@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicIsize, Ordering};
 use lease::FileKey;
 
 use super::*;
-use crate::{Cluster, ClusterLock, Mount, PATH_BYTES_MAX, Setting};
+use crate::{Cluster, ClusterLock, Mount, Setting};
 
 /// Grants every lock. The number counts down the locks until the one that is lost at once.
 #[derive(Debug)]
@@ -15,14 +15,6 @@ struct LosesOne(AtomicIsize);
 impl Cluster for LosesOne {
     fn lock(&self, _: FileKey, _: bool) -> Result<Box<dyn ClusterLock>> {
         Ok(Box::new(self.0.fetch_sub(1, Ordering::Relaxed) != 0))
-    }
-
-    fn path_bytes_max(&self) -> usize {
-        PATH_BYTES_MAX
-    }
-
-    fn is_upgraded(&self) -> bool {
-        true
     }
 }
 

@@ -1,5 +1,6 @@
 //! Finds files and symbolic links by their ids, from a second process that remembers nothing.
 
+use std::os::unix::fs::{MetadataExt as _, symlink};
 use std::path::Path;
 
 use lease::{FileId, VolumeId};
@@ -25,20 +26,25 @@ fn found_at(top: &Path, id: FileId) -> Result<SmbPath, Error> {
 
 #[test]
 fn an_id_leads_to_its_file_through_renames_by_a_node_and_by_the_host() {
-    for compact in [(false, false), (false, true), (true, true)] {
-        follow_renames(compact);
-    }
+    follow_renames(|_, file| file.record_place().unwrap());
 }
 
-/// The first record may be a link of an older version, and the later ones compact.
-fn follow_renames((first_is_compact, later_are_compact): (bool, bool)) {
+#[test]
+fn the_link_of_an_older_version_leads_to_its_file_through_renames() {
+    follow_renames(|top, file| {
+        let folder = top.join(format!(".tenure/places/{:02x}", crate::index_number(file.id()) & 0xff));
+        let inode = std::fs::metadata(top.join("12:30")).unwrap().ino();
+        std::fs::create_dir_all(&folder).unwrap();
+        symlink(format!("{}/{inode:x}/12:30", file.parent()), folder.join(file.id().to_string())).unwrap();
+    });
+}
+
+fn follow_renames(record_first: impl FnOnce(&Path, &crate::Handle)) {
     let folder = tempfile::tempdir().unwrap();
     let (top, volume) = (folder.path(), node(folder.path()));
     std::fs::create_dir_all(top.join("new/inner")).unwrap();
     let file = volume.create_new(&path("12:30"), Kind::File, Attributes::ARCHIVE).unwrap();
-    volume.keep_places_compact(first_is_compact);
-    file.record_place().unwrap();
-    volume.keep_places_compact(later_are_compact);
+    record_first(top, &file);
     assert!(top.join("12:30").exists() && found_at(top, file.id()) == Ok(path("12:30")));
     file.rename(&path("new/inner/f"), None).unwrap();
     assert_eq!(found_at(top, file.id()), Ok(path("new/inner/f")));
@@ -70,7 +76,6 @@ fn a_link_is_an_object_that_leads_nowhere_and_names_are_exact() {
 fn many_files_take_a_few_inodes_and_another_node_finds_them_after_merges() {
     let folder = tempfile::tempdir().unwrap();
     let (top, volume) = (folder.path(), node(folder.path()));
-    volume.keep_places_compact(true);
     let record = |number| {
         std::fs::write(top.join(format!("{number}")), "").unwrap();
         let Ok(Object::File(file)) = volume.open_exact(&path(&format!("{number}"))) else { panic!() };

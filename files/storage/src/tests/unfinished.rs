@@ -12,7 +12,7 @@ use crate::{CreationState, Extra, HostView, Mount, NewFile, Setting, UnixChange,
 fn served(share: &Share, view: HostView, marks_files: bool) -> Volume {
     let setting = Setting {
         mount: Arc::new(Mount::new(false, false)),
-        cluster: Some(Arc::new(Nodes { marks_files, read_bundles: false })),
+        cluster: if marks_files { Some(Arc::new(Nodes)) } else { None },
         follow_symlinks: false,
     };
     Volume::open_as(share.host(), VolumeId::new(1), setting, view).expect("a volume")

@@ -45,7 +45,7 @@ impl InlineCall {
         }
         WATCHDOG.call_once(|| {
             if let Err(error) = std::thread::Builder::new().name("files-watchdog".to_owned()).spawn(watch) {
-                tracing::warn!(target: "smb_files::inline", %error, "cannot start a thread; a local disk that hangs may delay clients of other shares");
+                tracing::warn!(%error, "cannot start a thread; a local disk that hangs may delay clients of other shares");
             }
         });
         let mut calls = CALLS.lock();

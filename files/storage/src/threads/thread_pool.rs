@@ -34,7 +34,7 @@ pub(crate) fn start(job: Job) {
     pool.waiting.push_back(job);
     drop(pool);
     if let Err(error) = thread::Builder::new().name("files".to_owned()).stack_size(STACK_BYTES).spawn(work) {
-        tracing::warn!(target: "smb_files::thread_pool", %error, "cannot start a thread; file work waits for a busy one");
+        tracing::warn!(%error, "cannot start a thread; file work waits for a busy one");
     }
 }
 

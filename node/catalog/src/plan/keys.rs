@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use files::ExportOptions;
 use ipnet::IpNet;
-use smb::ExportOptions;
 
 use super::{Effect, Plan};
 use crate::key::{self, Flag, Key};

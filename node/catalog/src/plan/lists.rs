@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use files::ShareSpec;
+use identity::unix::UnixId;
+use identity::{Sid, Token};
 use lease::{Catalog, CatalogKey};
-use smb::unix::UnixId;
-use smb::{ShareSpec, Sid, Token};
 
 use super::{Effect, Plan};
 use crate::accounts::{NOBODY, RESTRICTIONS, group_sids, unix_id};

@@ -51,16 +51,10 @@ pub(crate) async fn evict(cluster: &Admin, asked: &ClientEvict) -> Result<Evicte
     }
     let done = cluster.evict(client, &asked.consent.reason).await?;
     let had = done.had.map(|entry| ClientReport::new(&entry, 0));
-    // The eviction is done, so a failure of this question is no failure of the command.
-    let keeps_locks =
-        had.as_ref().is_some_and(|had| had.locks + had.parked > 0) && crate::lock::any_of(cluster, client).await.unwrap_or(false);
-    let lost = had.as_ref().map(|had| has(&ClientReport { locks: if keeps_locks { 0 } else { had.locks }, ..had.clone() }));
+    let lost = had.as_ref().map(has);
     let mut message = format!("client {client} has lost {}", lost.unwrap_or_default());
     if had.as_ref().is_some_and(|had| had.sessions + had.opens > 0) {
         message += "; its SMB servers are told to drop its connections";
-    }
-    if keeps_locks {
-        message = format!("{message}; it still has locks, as NFS locks stay below rule level {}", lease::NFS_EVICTION_SINCE);
     }
     Ok(Evicted { had: had.map(|had| ClientReport { barred_ms: None, ..had }), index: done.index, message })
 }

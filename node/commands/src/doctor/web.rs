@@ -14,7 +14,7 @@ const CHECK: &str = "web";
 /// Checks the certificate of the pages, and finds the nodes that cannot listen for them.
 pub(super) async fn check(cluster: &Admin, addresses: &BTreeMap<u64, String>, answers: &Answers) -> Vec<Finding> {
     // An older node would report the unknown call to its audit log as an intrusion.
-    let knows_call = |node| answers.statuses.get(node).is_some_and(|status| status.rule_level_max >= lease::MANAGEMENT_SINCE);
+    let knows_call = |node| answers.statuses.get(node).is_some_and(|status| status.rule_level_max >= lease::SERVING_SINCE);
     let asked = addresses
         .iter()
         .filter(|(node, _)| knows_call(node))
@@ -42,7 +42,7 @@ fn judge(states: BTreeMap<u64, Result<pb::DescribeWebAdminResponse, AdminError>>
 }
 
 fn of_certificate(expires: u64) -> Finding {
-    let (verdict, phrase) = judge_expiry(expires, smb::domain::now());
+    let (verdict, phrase) = judge_expiry(expires, identity::domain::now());
     let advice = if verdict == Verdict::Ok { "" } else { ": run tenure web enable with --certificate or --name" };
     Finding::of_cluster(
         verdict.min(Verdict::Warning),

@@ -7,11 +7,11 @@ use std::io::IsTerminal as _;
 use std::net::IpAddr;
 
 use clap::Args;
+use identity::domain::Account;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::JoinStep;
 use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
-use smb::domain::Account;
 use tenure_catalog::{Kind, account_record};
 use tenure_common::exit::Failure;
 use tenure_common::output::{Report, print, printable};

@@ -1,6 +1,6 @@
 //! Turns the options of one client of an export into those of a share's network.
 
-use smb::{ExportOptions, NfsSecurity, UnknownOption};
+use files::{ExportOptions, NfsSecurity, UnknownOption};
 
 /// The rights that a file gives one client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

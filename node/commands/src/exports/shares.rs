@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use files::{NfsSecurity, ShareConfig};
 use lease::case;
-use smb::{NfsSecurity, ShareConfig};
 use tenure_catalog::{Kind, Record, document, key};
 use toml::{Table, Value};
 

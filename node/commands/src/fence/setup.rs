@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use clap::Args;
+use identity::unix;
 use nix::unistd::{Uid, User};
 use serde::{Deserialize, Serialize};
-use smb::unix;
 use tenure_common::config::{FenceCommands, LocalNode, Period};
 use tenure_common::exit::Failure;
 use tenure_common::output::{Format, Report, print, printable};

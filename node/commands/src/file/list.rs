@@ -60,16 +60,10 @@ pub(super) async fn run(asked: &FileList) -> Result<(), Failure> {
     let [user, below] = [&asked.user, &asked.below].map(|text| text.clone().unwrap_or_default());
     let mut request = pb::ListOpenFilesRequest { after: 0, page_size: u32::try_from(asked.limit).unwrap_or(0), user, below };
     loop {
-        // Older nodes know only the call without a text.
-        let page = match asked.find.clone() {
-            None => cluster.repeating(|endpoint| patient.list_open_files(endpoint, request.clone())).await,
-            Some(text) => {
-                let search = pb::SearchOpenFilesRequest { page: Some(request.clone()), text, is_forwarded: false };
-                let found = cluster.repeating(|endpoint| patient.search_open_files(endpoint, search.clone())).await;
-                found.map(|found| found.page.unwrap_or_default())
-            }
-        };
-        let page = page.map_err(Failure::unanswered)?;
+        let text = asked.find.clone().unwrap_or_default();
+        let search = pb::SearchOpenFilesRequest { page: Some(request.clone()), text, is_forwarded: false };
+        let found = cluster.repeating(|endpoint| patient.search_open_files(endpoint, search.clone())).await;
+        let page = found.map_err(Failure::unanswered)?.page.unwrap_or_default();
         request.after = page.opens.last().map_or(u64::MAX, |last| last.id);
         all.opens.extend(page.opens.into_iter().map(OpenFile::of));
         all.problems.extend(page.problems);

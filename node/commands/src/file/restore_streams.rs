@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use files::ShareSpec;
 use lease::Catalog;
 use serde::Serialize;
-use smb::ShareSpec;
 use tenure_catalog::{Kind, share_spec};
 use tenure_common::exit::Failure;
 use tenure_common::output::{Report, count, print, printable};
@@ -53,7 +53,7 @@ pub(super) async fn run(asked: &RestoreStreams) -> Result<(), Failure> {
     }
     let (share, inside) = share_with(&path, &asked.remote).await?;
     let mut done = Restored::default();
-    let mut note = |path: &Path, streams: smb::files::Result<usize>| match streams {
+    let mut note = |path: &Path, streams: storage::Result<usize>| match streams {
         Ok(streams) => {
             done.files += u64::from(streams > 0);
             done.streams += streams as u64;
@@ -63,7 +63,7 @@ pub(super) async fn run(asked: &RestoreStreams) -> Result<(), Failure> {
             eprintln!("{}: {error}", shown(path));
         }
     };
-    smb::samba::restore_streams(&share, &inside, &copy, &mut note).map_err(|why| Failure::Refused(printable(&why)))?;
+    files::samba::restore_streams(&share, &inside, &copy, &mut note).map_err(|why| Failure::Refused(printable(&why)))?;
     print(&done, asked.remote.output)?;
     if done.failed == 0 {
         return Ok(());

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use identity::unix::{self, UnixId, ids_on_host};
 use lease::case;
 use nix::unistd::{Gid, Group, User};
-use smb::unix::{self, UnixId, ids_on_host};
 use tenure_catalog::{from_hex, quoted};
 use toml::{Table, Value};
 
@@ -42,7 +42,7 @@ fn failed(error: nix::Error) -> String {
 
 /// A host's name such as `BUILTIN+users` has winbind's separator, which SMB may forbid in a name.
 fn name_in_catalog(name: &str) -> String {
-    name.replace(smb::auth::NOT_IN_NAMES, "-")
+    name.replace(identity::auth::NOT_IN_NAMES, "-")
 }
 
 impl SambaUser {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use smb::Sid;
-use smb::domain::idmap::{FixedId, Scheme, Slot};
+use identity::Sid;
+use identity::domain::idmap::{FixedId, Scheme, Slot};
 use toml::{Table, Value};
 
 use super::config::{Config, Section, run};

@@ -176,35 +176,6 @@ impl Plan {
         Ok(warnings)
     }
 
-    /// Leaves the id map out if a cluster with older nodes has refused it. False if the refusal has another cause.
-    fn leave_id_map_out(&mut self, refusal: &str) -> bool {
-        let is_meant = refusal.contains("an id map needs rule level") && self.membership.remove("idmap").is_some();
-        self.note(
-            "global",
-            is_meant.then(|| format!("idmap config: {}", refusal.trim_end_matches(UNCHANGED))).into_iter().collect(),
-        );
-        is_meant
-    }
-
-    /// Gives up a key that a cluster with older nodes has refused, or its shares if somebody would gain a right. False for another cause.
-    fn leave_key_out(&mut self, refusal: &str) -> bool {
-        let keys = [("prefer_encryption", false), ("recycle", false), ("guest_only", true), ("acl_attribute", true)];
-        let refused = keys.into_iter().find(|(key, _)| refusal.contains(&format!("the key {key} needs rule level")));
-        let Some((key, limits)) = refused else { return false };
-        let note = |section| Note { section, text: refusal.trim_end_matches(UNCHANGED).to_owned() };
-        let having: Vec<Note> = self.shares.iter().filter(|share| share.contains_key(key)).map(name_of).map(note).collect();
-        let of_server = self.server.remove(key).map(|_| note("global".to_owned()));
-        let has_changed = !having.is_empty() || of_server.is_some();
-        if limits {
-            self.shares.retain(|share| !share.contains_key(key));
-            self.left_out.extend(having);
-        } else {
-            self.shares.iter_mut().for_each(|share| share.retain(|own, _| !own.starts_with(key)));
-            self.not_carried.extend(having.into_iter().chain(of_server));
-        }
-        has_changed
-    }
-
     /// Leaves out the share that a refusal names first, or only its snapshots if those are the cause. False if it names none.
     fn leave_out(&mut self, refusal: &str) -> bool {
         let named = self
@@ -265,8 +236,7 @@ pub(crate) async fn import(file: &Path, mounts: &[Mount], how: &Changing) -> Res
         if config.of(&Section::new()).is_in_domain() { plan.add_membership(&file, &config, how).await? } else { Vec::new() };
     let mut changed = loop {
         match change(plan.document(&records), how, true).await {
-            Err(Failure::Refused(why) | Failure::Usage(why))
-                if plan.leave_id_map_out(&why) || plan.leave_key_out(&why) || plan.leave_out(&why) => {}
+            Err(Failure::Refused(why) | Failure::Usage(why)) if plan.leave_out(&why) => {}
             Err(failure) if plan.account.is_some() && !how.dry_run => {
                 return Err(failure.with(". Only the computer account is taken over"));
             }

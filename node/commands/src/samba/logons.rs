@@ -5,9 +5,9 @@ use std::path::Path;
 use std::process::Command;
 
 use chrono::{NaiveDateTime, Utc};
+use identity::unix;
 use lease::case;
 use nix::unistd::Group;
-use smb::unix;
 
 use super::accounts::SambaUser;
 use super::config::{Parameters, items, run};

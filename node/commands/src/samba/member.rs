@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use identity::Sid;
+use identity::domain::{Account, Secret, now};
 use rpc::proto::v1::JoinStep;
-use smb::Sid;
-use smb::domain::{Account, Secret, now};
 use tenure_catalog::from_hex;
 use tenure_common::exit::Failure;
 use tenure_domain::{computer_name, realm};

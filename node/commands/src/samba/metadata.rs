@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use files::ShareSpec;
+use files::samba::{Direction, Formats};
 use lease::{Catalog, case};
 use serde::Serialize;
-use smb::ShareSpec;
-use smb::files::History;
-use smb::samba::{Direction, Formats};
+use storage::History;
 use tenure_catalog::{Kind, Record, folder_of, quoted, share_spec};
 use tenure_common::exit::Failure;
 use tenure_common::output::{self, Report, count, printable};
@@ -95,7 +95,7 @@ async fn await_first_service(share: &ShareSpec, patience: &mut Duration) {
 /// Shows each failure and the progress on standard error.
 fn convert_share(share: &ShareSpec, formats: Formats, direction: Direction) -> Counts {
     let (mut done, mut shown) = (Counts { share: share.name.clone(), ..Counts::default() }, Instant::now());
-    let mut note = |path: &Path, result: smb::files::Result<bool>| {
+    let mut note = |path: &Path, result: storage::Result<bool>| {
         done.files += 1;
         match result {
             Ok(converted) => done.converted += u64::from(converted),
@@ -109,7 +109,7 @@ fn convert_share(share: &ShareSpec, formats: Formats, direction: Direction) -> C
             eprintln!("share {}: {} so far, {} converted", quoted(&share.name), count(done.files, "file"), done.converted);
         }
     };
-    if let Err(why) = smb::samba::convert(share, formats, direction, &mut note) {
+    if let Err(why) = files::samba::convert(share, formats, direction, &mut note) {
         done.failed += 1;
         eprintln!("share {}: {}", quoted(&share.name), printable(&why));
     }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use smb::files::MountTable;
+use storage::MountTable;
 
 use super::config::Parameters;
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use identity::unix::{UnixId, ids_on_host};
 use lease::case;
-use smb::unix::{UnixId, ids_on_host};
 use toml::{Table, Value};
 
 use super::accounts::Accounts;
@@ -202,7 +202,7 @@ impl Share<'_> {
         if name.contains('%') || marks == "&" || marks.contains(['@', '&']) && entry_on_host("netgroup", &name)?.is_some() {
             return Err(format!("only smbd can tell whom '{item}' means"));
         }
-        if name.contains('\\') || name.parse::<smb::Sid>().is_ok() {
+        if name.contains('\\') || name.parse::<identity::Sid>().is_ok() {
             return Ok(self.accounts.of_unix_sid(&name)?.or(Some(name)));
         }
         if !marks.is_empty() && self.server.is_in_domain() && self.accounts.has_other_members(&name)? {
@@ -286,7 +286,7 @@ impl Share<'_> {
         let ids = ids_on_host(guest).map_err(|error| format!("the host's name service has failed: {error}"))?.unwrap_or_default();
         let (separator, mut is_named) = (self.server.text("winbind separator").chars().next().unwrap_or('\\'), false);
         for item in self.own.list(parameter) {
-            if item.contains(['%', '&']) || item.parse::<smb::Sid>().is_ok() && item != ANYBODY {
+            if item.contains(['%', '&']) || item.parse::<identity::Sid>().is_ok() && item != ANYBODY {
                 return Err(format!("{parameter}: only smbd can tell whether '{item}' means the guest account"));
             }
             let name = item.trim_start_matches(['@', '+']).rsplit(['\\', separator]).next().unwrap_or_default();

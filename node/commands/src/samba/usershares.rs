@@ -83,7 +83,7 @@ fn section(config: &Config, text: &str) -> Result<Section, String> {
     let acl = value(text, "usershare_acl").filter(|acl| !acl.is_empty()).unwrap_or("S-1-1-0:R");
     for entry in acl.split(',').filter(|entry| !entry.is_empty()) {
         let malformed = || format!("smbd does not serve this usershare: its ACL has the entry '{entry}'");
-        let (sid, right) = entry.split_once(':').filter(|(sid, _)| sid.parse::<smb::Sid>().is_ok()).ok_or_else(malformed)?;
+        let (sid, right) = entry.split_once(':').filter(|(sid, _)| sid.parse::<identity::Sid>().is_ok()).ok_or_else(malformed)?;
         // Everyone includes guests in smbd.
         let sid = if sid == "S-1-1-0" { ANYBODY } else { sid }.to_owned();
         match right {

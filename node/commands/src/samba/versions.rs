@@ -3,7 +3,7 @@
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use smb::files::{Pattern, SnapshotFolder};
+use storage::{Pattern, SnapshotFolder};
 use toml::Value;
 
 use super::config::Parameters;

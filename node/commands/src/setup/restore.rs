@@ -144,7 +144,7 @@ fn renew_catalog(backup: &mut Backup, authorities: Authorities, token: &Token) -
     }
     draft.put(cluster.with("next_node", node + 1));
     draft.put(authorities.into_record());
-    draft.put(token::record(&token::hash(&token.secret), smb::domain::now() + token::LASTS.as_secs()));
+    draft.put(token::record(&token::hash(&token.secret), identity::domain::now() + token::LASTS.as_secs()));
     let id = rand::random();
     backup.apply_orders(&draft.into_change(id).and_then(lease::CatalogChange::into_orders).unwrap_or_default());
     let is_made = backup.state().catalog().has_made(id);

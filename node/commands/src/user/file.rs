@@ -5,8 +5,8 @@ use std::io::Write;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use identity::auth::{Changed, USERS_FILE_BYTES_MAX, Users, with_password, without_user};
 use serde::Serialize;
-use smb::auth::{Changed, USERS_FILE_BYTES_MAX, Users, with_password, without_user};
 use tenure_common::exit::Failure;
 use tenure_common::output::{self, Report};
 

@@ -217,6 +217,13 @@ fn names(config: &Config, faults: &mut Faults) {
     faults.unless(name.len() <= CLUSTER_BYTES_MAX && !name.chars().any(char::is_control), || {
         format!("cluster must be at most {CLUSTER_BYTES_MAX} bytes of printable text, and it has {}", name.len())
     });
+    faults.unless(config.rule_level.get() >= lease::SERVING_SINCE, || {
+        format!(
+            "rule_level ({}) is too low: this version serves clients only from level {} on; remove the key",
+            config.rule_level,
+            lease::SERVING_SINCE
+        )
+    });
     faults.unless(config.rule_level <= RULE_LEVEL, || {
         format!("rule_level ({}) is too high: this version supports lease rules up to level {RULE_LEVEL}", config.rule_level)
     });

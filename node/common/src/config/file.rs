@@ -100,8 +100,8 @@ pub(crate) struct Extra {
 pub(crate) struct Smb {
     #[serde(deserialize_with = "place::of_smb")]
     pub(super) listen: Place,
-    pub(super) addresses: Option<Vec<super::smb::Text<smb::pool::PoolAddress>>>,
-    pub(super) multichannel: Option<Vec<super::smb::Text<smb::pool::Selector>>>,
+    pub(super) addresses: Option<Vec<super::smb::Text<pool::PoolAddress>>>,
+    pub(super) multichannel: Option<Vec<super::smb::Text<pool::Selector>>>,
     pub(super) server: Option<NonZeroU64>,
     pub(super) users: Option<PathBuf>,
     pub(super) name: Option<String>,

@@ -18,11 +18,11 @@ const TARGETS: [&str; 27] = [
     "smb",
     "tenure",
     "trace",
-    "smb_files",
     "nfs",
-    "smb_logon",
-    "smb_pool",
-    "smb_service",
+    "files",
+    "identity",
+    "pool",
+    "storage",
     "smb_wire",
     "axum",
     "h2",
@@ -40,51 +40,37 @@ const TARGETS: [&str; 27] = [
     "tower",
 ];
 /// How many of them are the program's own.
-const OWN_TARGETS: usize = 7;
+const OWN_TARGETS: usize = 8;
 
-/// Targets that operators may have in their filters, and the targets under which that code logs.
-const ALIASES: [(&str, &str); 24] = [
-    ("smb::auth", "smb_logon::auth"),
-    ("smb::budget", "smb_service::budget"),
-    ("smb::connection::chain", "smb::dispatch"),
-    ("smb::connection::protect", "smb::request::reply"),
-    ("smb::connection::serve", "smb::dispatch::socket"),
-    ("smb::connection::tcp", "smb::tcp"),
-    ("smb::crypto", "smb_wire::crypto"),
-    ("smb::domain", "smb_logon::domain"),
-    ("smb::files", "smb_files"),
-    ("smb::handler", "smb_service::open"),
-    ("smb::handler::close", "smb_service::open::close"),
-    ("smb::handler::create", "smb_service::create"),
-    ("smb::inbound", "smb_wire::inbound"),
-    ("smb::life", "smb_service::service"),
-    ("smb::notify", "smb_service::notify"),
-    ("smb::own_node", "smb_service::service::own_node"),
-    ("smb::pool", "smb_pool"),
-    ("smb::pool::held", "smb_pool::owned"),
-    ("smb::security", "smb_service::security"),
-    ("smb::share", "smb_service::service::deletion"),
-    ("smb::share", "smb_service::share"),
-    ("smb::shares", "smb_service::shares"),
-    ("smb::shares::table", "smb_service::shares::locks"),
-    ("smb::wire", "smb_wire::wire"),
+/// The targets that the manual names or has named, and the crates that each of them covers.
+const ALIASES: [(&str, &str); 9] = [
+    ("smb", "files"),
+    ("smb", "identity"),
+    ("smb", "pool"),
+    ("smb", "storage"),
+    ("smb_files", "storage"),
+    ("smb_logon", "identity"),
+    ("smb_pool", "pool"),
+    ("smb_service", "files"),
+    ("tenure::serve", "tenure_daemon"),
 ];
 
-/// The filter with further parts for its `ALIASES`. Of two parts for one target the later counts, so those that the operator wrote come last.
+/// The filter with further parts for its `ALIASES`. Of two parts for one target the later counts,
+/// so those that the operator wrote come last.
 pub fn with_aliases(filter: &str) -> String {
-    let mut parts: Vec<(&str, &str)> =
-        filter.split(',').map(|part| part.split_at(part.find(['=', '[']).unwrap_or(part.len()))).collect();
-    // `smb` itself is a prefix of all these targets.
-    parts.retain(|(target, _)| target.starts_with("smb:"));
-    parts.sort_by_key(|(target, _)| target.len());
-    let translate = |(target, rest): (&str, &str)| -> Vec<String> {
-        let further = |(alias, new): (&str, &str)| {
-            let below = if alias.starts_with(target) { "" } else { target.strip_prefix(alias)? };
-            Some(format!("{new}{below}{rest},"))
-        };
-        ALIASES.into_iter().filter_map(further).collect()
-    };
-    parts.into_iter().flat_map(translate).collect::<String>() + filter
+    let mut parts = Vec::new();
+    for (alias, covered) in ALIASES {
+        for part in filter.split(',') {
+            let Some(rest) = part.strip_prefix(alias) else { continue };
+            // `smb::handler` means a module of that crate alone.
+            let names_module = alias != "smb" && rest.starts_with("::");
+            if rest.is_empty() || rest.starts_with(['=', '[']) || names_module {
+                parts.push(format!("{covered}{rest}"));
+            }
+        }
+    }
+    parts.push(filter.to_owned());
+    parts.join(",")
 }
 
 /// The filter without what does not matter in it.
@@ -136,7 +122,8 @@ fn level(text: &str) -> Option<String> {
 /// Whether something logs under this name, or under one that begins with it: that is what the filter compares.
 fn is_known(target: &str) -> bool {
     let first = target.split("::").next().unwrap_or(target);
-    target.is_empty() || TARGETS.iter().any(|known| *known == first || known.starts_with(target))
+    let is_alias = ALIASES.iter().any(|(alias, _)| *alias == first);
+    target.is_empty() || is_alias || TARGETS.iter().any(|known| *known == first || known.starts_with(target))
 }
 
 fn unknown(part: &str, word: &str, levels: &[&'static str]) -> String {

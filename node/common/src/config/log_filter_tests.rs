@@ -28,7 +28,7 @@ fn what_would_be_taken_for_a_name_is_refused() {
         (
             "infos",
             "log.filter: 'infos' is neither a level (off, error, warn, info, debug, trace) nor a log target \
-                   (audit, lease, raft, rpc, smb, tenure, trace); did you mean 'info'?",
+                   (audit, lease, raft, rpc, smb, tenure, trace, nfs); did you mean 'info'?",
         ),
         ("warn,rafd=debug", "did you mean 'raft=debug'?"),
         ("warn,raft=debgu", "did you mean 'raft=debug'?"),
@@ -41,17 +41,16 @@ fn what_would_be_taken_for_a_name_is_refused() {
 }
 
 #[test]
-fn targets_of_the_smb_server_reach_the_crates_that_have_their_code() {
+fn a_target_of_the_manual_reaches_the_crates_that_have_its_code() {
     for (written, applied) in [
-        ("info,smb=debug", "info,smb=debug"),
-        ("warn,smb::files=debug", "smb_files=debug,warn,smb::files=debug"),
-        ("smb::files::lock", "smb_files::lock,smb::files::lock"),
-        ("smb::dom=off", "smb_logon::domain=off,smb::dom=off"),
-        (
-            "smb::life::looks=off,smb::life=info",
-            "smb_service::service=info,smb_service::service::looks=off,smb::life::looks=off,smb::life=info",
-        ),
+        ("warn,raft=debug", "warn,raft=debug"),
+        ("info,smb=debug", "files=debug,identity=debug,pool=debug,storage=debug,info,smb=debug"),
+        ("smb,files=off", "files,identity,pool,storage,smb,files=off"),
+        ("smb::handler=trace", "smb::handler=trace"),
+        ("smb_service::open=debug", "files::open=debug,smb_service::open=debug"),
+        ("tenure::serve::backup=debug", "tenure_daemon::backup=debug,tenure::serve::backup=debug"),
     ] {
+        assert_eq!(read(Some(written)).as_deref(), Ok(written));
         assert_eq!(super::with_aliases(written), applied);
     }
 }

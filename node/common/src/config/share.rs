@@ -219,7 +219,7 @@ pub(super) fn shares(written: Vec<Share>) -> Result<BTreeMap<ShareId, NamedShare
         if name.trim().is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
             return refuse(format!("share.name of share.id {} must be 1 to {NAME_BYTES_MAX} bytes of printable text", id.get()));
         }
-        if let Some(why) = smb::ShareConfig::unreachable_as(name).filter(|_| share.served.is_some()) {
+        if let Some(why) = files::ShareConfig::unreachable_as(name).filter(|_| share.served.is_some()) {
             return refuse(format!("share.name ('{name}') is not a name that a client can connect to: {why}"));
         }
         if let Some((other, _)) = shares.iter().find(|(_, known)| lease::case::same(&known.name, name)) {

@@ -6,11 +6,11 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use identity::domain::DomainConfig;
 use lease::ServerId;
+use pool::{PoolAddress, Selector};
 use raft::types::NodeId;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use smb::domain::DomainConfig;
-use smb::pool::{PoolAddress, Selector};
 
 use super::{file, smb_limits};
 

@@ -44,7 +44,7 @@ impl DomainReport {
 
 impl Report for DomainReport {
     fn for_people(&self) -> String {
-        let age = |time| format!("{} ago", roughly(std::time::Duration::from_secs(smb::domain::now().saturating_sub(time))));
+        let age = |time| format!("{} ago", roughly(std::time::Duration::from_secs(identity::domain::now().saturating_sub(time))));
         let rows = [
             ("realm", Some(self.realm.clone())),
             ("account", Some(self.account.clone().unwrap_or_else(|| "none: the cluster has only a keytab".to_owned()))),

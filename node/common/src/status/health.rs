@@ -4,6 +4,7 @@
 mod cluster;
 mod fences;
 mod node;
+mod rule_level;
 mod shares;
 mod stopping;
 
@@ -53,6 +54,7 @@ pub struct Finding {
 /// The reasons for which a cluster is degraded, in the order of the first line of `status`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Trouble {
+    AwaitsRuleLevel,
     Down,
     /// The leader hears the node, and the caller does not.
     OutOfReach,
@@ -72,6 +74,7 @@ enum Trouble {
 impl Trouble {
     fn phrase(self, items: &str) -> String {
         match self {
+            Trouble::AwaitsRuleLevel => format!("no client is served by {items}"),
             Trouble::Down => format!("{items} down"),
             Trouble::OutOfReach => format!("no answer here from {items}"),
             Trouble::Incomplete => format!("no full report from {items}"),
@@ -140,10 +143,14 @@ pub struct Health {
 
 /// Judges a cluster by its nodes' answers. `now` is in seconds since 1970.
 pub(super) fn judge(report: &ClusterReport, answers: &Answers, now: u64) -> Health {
-    let mut findings = cluster::check_cluster(report);
+    let mut findings = rule_level::check_rule_level(report, &answers.statuses);
+    findings.extend(cluster::check_cluster(report));
     for (id, status) in &answers.statuses {
         findings.extend(node::check_node(status, now));
-        findings.extend(shares::of_node(status, answers.shares.get(id)));
+        // A node that waits has not looked at its shares.
+        if !rule_level::awaits_rule_level(status) {
+            findings.extend(shares::of_node(status, answers.shares.get(id)));
+        }
     }
     findings.extend(answers.fencing.values().flat_map(fences::of_node));
     findings.extend(answers.domain_warning.clone());

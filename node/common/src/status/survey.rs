@@ -39,19 +39,18 @@ impl Answers {
         let ask = |id: u64, address: String| async move {
             // Another node may have taken the address over.
             let status = cluster.status_of(&address).await.ok().filter(|status| status.node == id)?;
-            let knows_fences = status.rule_level_max >= lease::FENCING_SINCE;
-            let fencing =
-                OptionFuture::from(knows_fences.then(|| cluster.describe_fencing(&address, pb::DescribeFencingRequest {})));
-            let shares =
-                OptionFuture::from((!status.shares.is_empty()).then(|| summary_of(cluster, &address, status.rule_level_max)));
+            // An older node may not know the further calls, and would log them as an intrusion.
+            let is_current = status.rule_level_max >= lease::SERVING_SINCE;
+            let has_shares = is_current && !status.shares.is_empty();
+            let fencing = OptionFuture::from(is_current.then(|| cluster.describe_fencing(&address, pb::DescribeFencingRequest {})));
+            let shares = OptionFuture::from(has_shares.then(|| cluster.summarize_shares(&address, pb::SummarizeSharesRequest {})));
             Some((join(fencing, shares).await, status))
         };
         let asked: Vec<_> = addresses.iter().map(|(id, address)| ask(*id, address.clone())).collect();
         let mut answers = Answers::default();
         for ((fencing, shares), status) in join_all(asked).await.into_iter().flatten() {
             let (id, fencing, shares) = (status.node, fencing.transpose(), shares.transpose());
-            // A refusal means that the node is too old for the call, or that the caller may not
-            // make it.
+            // A refusal means that the caller may not make the call.
             let mut errors = fencing.as_ref().err().into_iter().chain(shares.as_ref().err());
             if let Some(error) = errors.find(|error| status.formed && !matches!(error, AdminError::Refused(_))) {
                 answers.incomplete.insert(id, Failure::unanswered(error.clone()).to_string());
@@ -73,23 +72,6 @@ impl Answers {
             Err(error) => Answers { domain_warning: Finding::of_failed_call(*node, "the domain", error), ..self },
         }
     }
-}
-
-/// `level` is the newest rule level of the node. An older node counts an unknown call as an
-/// intrusion.
-async fn summary_of(cluster: &Admin, address: &str, level: u32) -> Result<pb::SummarizeSharesResponse, AdminError> {
-    if level >= lease::MANAGEMENT_SINCE {
-        return cluster.summarize_shares(address, pb::SummarizeSharesRequest {}).await;
-    }
-    let described = cluster.describe_file_server(address, pb::DescribeFileServerRequest {}).await?;
-    let shares =
-        described.shares.into_iter().map(|pb::ShareActivity { name, size_bytes, free_bytes, connections, .. }| pb::ShareSummary {
-            name,
-            space: Some(pb::ShareSpace { free_bytes, size_bytes, ..Default::default() }),
-            read_only: false,
-            connections,
-        });
-    Ok(pb::SummarizeSharesResponse { shares: shares.collect(), sessions: described.sessions, has_internal_session: false })
 }
 
 /// Asks any node who the members are, then each of them how it is. What the leader says of the cluster counts, if it answers.

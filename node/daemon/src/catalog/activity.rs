@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use files::TrafficTotals;
 use futures::future::join_all;
 use lease::{OpenId, Order};
 use raft::Consistency;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::traffic_service_server::TrafficService;
-use smb::TrafficTotals;
 use tenure_catalog::{Kind, Record, key, quoted};
 use tenure_common::output::count;
 use tonic::{Request, Response, Status};

@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::ShareSpec;
+use identity::Token;
+use identity::auth::Directory as _;
 use lease::{Catalog, Order, ShareId, View, case};
 use raft::Consistency;
 use rpc::proto::v1::change_catalog_request::Change;
-use smb::auth::Directory as _;
-use smb::{ShareSpec, Token};
 use tenure_catalog::{Accounts, Kind, Record, key, share_spec};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
@@ -70,7 +71,6 @@ impl CatalogNode {
             while let Err(why) = self.close_opens_of_barred_users(&last_checked, None).await {
                 if !std::mem::replace(&mut has_warned, true) {
                     tracing::warn!(
-                        target: "tenure::serve::catalog::barred_users",
                         why = why.message(),
                         "cannot check for opens of disabled or removed users; the node keeps trying"
                     );

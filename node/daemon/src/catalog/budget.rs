@@ -10,7 +10,7 @@ use super::service::{Answer, Service};
 impl BudgetService for Service {
     async fn report_table_use(&self, _: Request<pb::ReportTableUseRequest>) -> Answer<pb::ReportTableUseResponse> {
         // A node without an SMB server has the whole table too.
-        let without_clients = || pb::ReportTableUseResponse { room_bytes: smb::table_room(), ..Default::default() };
+        let without_clients = || pb::ReportTableUseResponse { room_bytes: files::budget::table_room(), ..Default::default() };
         Ok(Response::new(self.0.front().map_or_else(without_clients, |front| front.shares.table_use())))
     }
 }

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{CATALOG_CHANGE_BYTES_MAX, CATALOG_SINCE, Catalog, Order};
+use identity::Sid;
+use identity::domain::{Named, Query, look_up};
+use lease::{CATALOG_CHANGE_BYTES_MAX, Catalog, Order, SERVING_SINCE};
 use raft::Consistency;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
-use smb::Sid;
-use smb::domain::{Named, Query, look_up};
 use tenure_catalog::history::Author;
-use tenure_catalog::{Capacity, Draft, Kind, OWN_DOMAIN, Record, Refusal, differences, document, key, needed_level, quoted};
-use tokio::time::{Instant, sleep, timeout_at};
+use tenure_catalog::{Capacity, Draft, Kind, OWN_DOMAIN, Record, Refusal, differences, document, key, quoted};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::Status;
 
 use super::barred_users::may_bar_users;
@@ -71,34 +71,17 @@ impl CatalogNode {
         }
     }
 
-    /// Fails until the cluster has reached the rule level of the catalog.
-    pub(super) async fn require_rule_level(&self) -> Result<(), Status> {
-        let deadline = Instant::now() + FIRST_RAISE_WITHIN;
-        loop {
-            self.coordinator.raise_rules().await;
-            let level = self.coordinator.progress().borrow().rule_level;
-            if level >= CATALOG_SINCE {
-                return Ok(());
-            }
-            if level > 1 || self.config.rule_level.get() < CATALOG_SINCE || Instant::now() > deadline {
-                return Err(Status::failed_precondition(format!(
-                    "this needs rule level {CATALOG_SINCE}, but the cluster follows level {level}: upgrade and start every node, and remove rule_level \
-                     from their configurations. tenure upgrade check shows what holds the level back"
-                )));
-            }
-            pause().await;
-        }
-    }
-
-    /// Fails unless every member knows a feature.
-    pub(crate) async fn require_level(&self, feature: &str, needed: u32) -> Result<(), Status> {
-        self.require_rule_level().await?;
-        let level = self.coordinator.progress().borrow().rule_level;
-        if level >= needed {
+    /// Fails while a member may be too old to follow a change of the catalog.
+    pub(crate) async fn require_rule_level(&self) -> Result<(), Status> {
+        let mut progress = self.coordinator.progress();
+        let has_risen = progress.wait_for(|progress| progress.rule_level >= SERVING_SINCE);
+        if timeout(FIRST_RAISE_WITHIN, has_risen).await.is_ok_and(|risen| risen.is_ok()) {
             return Ok(());
         }
-        let why = format!("{feature} needs rule level {needed}, but the cluster follows level {level}");
-        Err(Refusal::Conflict(format!("{why}. tenure upgrade check shows what holds it back")).into())
+        let level = progress.borrow().rule_level;
+        Err(Status::failed_precondition(format!(
+            "this needs rule level {SERVING_SINCE}, but the cluster follows level {level}: tenure status says which member holds it back"
+        )))
     }
 
     /// Makes the change that `prepare` drafts, and drafts it again whenever another change was quicker.
@@ -130,7 +113,6 @@ impl CatalogNode {
             result = Some(drafted);
             if let Err(problem) = self.enter(change.ok_or_else(too_large)?).await {
                 tracing::debug!(
-                    target: "tenure::serve::catalog::change",
                     problem,
                     "the outcome of a change of the catalog is unknown; the node looks for it, and repeats it"
                 );
@@ -169,7 +151,7 @@ impl CatalogNode {
             Some(change) => Edit::Asked(change),
             None => return Err(Status::invalid_argument("change: the request names none")),
         });
-        let author = Author { who: rpc::caller_name(), address: rpc::caller().place(), what, time: smb::domain::now() };
+        let author = Author { who: rpc::caller_name(), address: rpc::caller().place(), what, time: identity::domain::now() };
         let is_trial = dry_run || options.plans_only;
         let prepare = |draft: Draft| async {
             let unchanged = draft.clone();
@@ -265,9 +247,6 @@ impl CatalogNode {
             Ok::<_, Refusal>(draft)
         };
         let mut draft = aside(edited).await??;
-        if let Some(feature) = draft.needs_membership() {
-            self.require_level(&feature, lease::MEMBERSHIP_SINCE).await?;
-        }
         let own_domain = if draft.changes_id_map() { self.own_domain().await } else { None };
         let mut found = self.look_up_names(draft.foreign_names()).await?;
         found.extend(own_domain.map(|sid| (OWN_DOMAIN.to_owned(), sid)));
@@ -283,14 +262,6 @@ impl CatalogNode {
             Ok::<_, Refusal>((draft, checked, has_secret, warnings, differences))
         })
         .await??;
-        let needed = draft.changed().filter_map(|(_, after)| needed_level(after?)).max_by_key(|(_, needed)| *needed);
-        if let Some((key, needed)) = needed {
-            self.require_level(&format!("the key {key}"), needed).await?;
-        }
-        if draft.has_grace() && self.coordinator.progress().borrow().rule_level < lease::RETENTION_GRACE_SINCE {
-            warnings
-                .push("a node of an older version knows no grace, and deletes what a shorter retention allows at once".to_owned());
-        }
         if has_secret {
             self.require_privacy().await?;
         }
@@ -313,22 +284,22 @@ impl CatalogNode {
             Edit::Asked(Change::ImportFiles(_)) => Ok(()),
             Edit::Undo(number) => draft.undo(*number),
         }?;
-        draft.delay_deletions(smb::domain::now());
+        draft.delay_deletions(identity::domain::now());
         if !draft.files_imported() {
             draft.changed().filter_map(|(_, after)| after).try_for_each(|record| self.check_against_files(record))?;
         }
-        if self.coordinator.progress().borrow().rule_level >= lease::UNIX_FILES_SINCE {
-            draft.default_to_unix_files();
-        }
+        draft.default_to_unix_files();
         draft.check(&self.file_shares())
     }
 
     /// The SIDs of names that the domain, the file of users or Windows itself knows. It fails if
     /// the domain of a name does not answer.
     pub(super) async fn look_up_names(&self, names: BTreeSet<String>) -> Result<BTreeMap<String, Sid>, Status> {
-        let nobody = (smb::auth::ServerNames::new(""), smb::auth::Users::default());
-        let accounts =
-            self.front.as_ref().map_or(smb::Accounts { names: &nobody.0, users: &nobody.1, domain: None }, super::Front::accounts);
+        let nobody = (identity::auth::ServerNames::new(""), identity::auth::Users::default());
+        let accounts = self
+            .front
+            .as_ref()
+            .map_or(identity::Accounts { names: &nobody.0, users: &nobody.1, domain: None }, super::Front::accounts);
         let (names, mut found) = (Vec::from_iter(names), BTreeMap::new());
         // The domain is asked for `other.example\staff` as `staff@other.example`. Any user may have
         // that logon name, so the account's own name has to match too.

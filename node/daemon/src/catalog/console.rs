@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::{ClusterOpen, ClusterSession, Console};
 use futures::future::{BoxFuture, join_all};
 use lease::{OpenId, View};
 use raft::{Consistency, MemberStatus};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::console_service_server::ConsoleService;
-use smb::{ClusterOpen, ClusterSession, Console, DIALECT_NAMES};
+use smb::DIALECT_NAMES;
 use tenure_catalog::quoted;
 use tenure_sdk::AdminError;
 use tonic::{Request, Response, Status};
@@ -44,7 +45,7 @@ impl CatalogNode {
                 }
                 Ok(entries) => all.extend(entries),
                 Err(error) => {
-                    tracing::warn!(target: "tenure::serve::catalog::console", node = %member.node, %error, "a list for an administrator lacks the clients of a node");
+                    tracing::warn!(node = %member.node, %error, "a list for an administrator lacks the clients of a node");
                 }
             }
         }
@@ -103,7 +104,7 @@ impl CatalogNode {
         let kept = self.kept_files().await.map_err(|status| sentence(&status))?.into_iter();
         let locks = self.coordinator.look(Consistency::Stale, View::lock_counts).await.map_err(|why| why.to_string())?;
         let by_id: BTreeMap<u64, pb::OpenFile> =
-            kept.filter(|open| smb::is_wanted(&wanted, open)).chain(live).map(|open| (open.id, open)).collect();
+            kept.filter(|open| files::is_wanted(&wanted, open)).chain(live).map(|open| (open.id, open)).collect();
         Ok(by_id.into_iter().map(|(id, open)| (open, locks.get(&OpenId::new(id)).copied().unwrap_or_default())).collect())
     }
 

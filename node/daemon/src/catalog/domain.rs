@@ -22,12 +22,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use identity::Sid;
+use identity::domain::{Account, Domain, Keytab, Membership, Node};
 use lease::Catalog;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::ask_leader_request::Request;
 use rpc::proto::v1::ask_leader_response::Response;
-use smb::Sid;
-use smb::domain::{Account, Domain, Keytab, Membership, Node};
 use tenure_catalog::{Kind, Record, account, keytab, sid_map};
 use tenure_domain::{Controller, Netlogon, Turns, Wanted};
 use tenure_sdk::AdminError;
@@ -145,7 +145,7 @@ impl CatalogNode {
             }
         });
         let domain = loaded.unwrap_or_else(|error| {
-            tracing::error!(target: "tenure::serve::catalog::domain", error, "cannot use the domain of the catalog; the previous settings stay in use, with the new keys");
+            tracing::error!(error, "cannot use the domain of the catalog; the previous settings stay in use, with the new keys");
             front.users.domain().filter(|_| record.is_some())
         });
         let node = || self.itself.upgrade().map(|node| Arc::new(ForUsers(node)) as Arc<dyn Node>);

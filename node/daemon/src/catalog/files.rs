@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use identity::auth::Users;
 use lease::{Catalog, CatalogKey};
 use rpc::proto::v1 as pb;
 use rustix::fs::Access;
-use smb::auth::Users;
-use smb::files::{History, MountTable};
+use storage::{History, MountTable};
 use tenure_catalog::{Draft, Kind, Record, Refusal, address_of, folder_of, key, overlap, quoted, share_spec, user_record};
 use tenure_common::config::{Period, share_record};
 use tonic::Status;
@@ -349,11 +349,6 @@ fn merge(files: Vec<(String, pb::ReadNodeFilesResponse)>) -> Result<BTreeMap<Cat
                 // Each node then chooses its interface in the address's network.
                 known.set_list("interface", Vec::new());
                 record.set_list("interface", Vec::new());
-            }
-            // An older node omits `early_answers = false`, which is its default.
-            if let (Some("false"), None) | (None, Some("false")) = (known.text("early_answers"), record.text("early_answers")) {
-                known.set_list("early_answers", vec!["false".to_owned()]);
-                record = record.with("early_answers", false);
             }
             if record.kind != Kind::Address {
                 record.name.clone_from(&known.name);

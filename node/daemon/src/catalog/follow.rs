@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::{ShareSource, ShareSpec};
 use futures::future::{BoxFuture, join_all};
 use lease::{Catalog, case};
+use pool::{Pool, PoolAddress, interface_for};
 use raft::Consistency;
 use rpc::Ready;
 use rpc::proto::v1 as pb;
-use smb::pool::{Pool, PoolAddress, interface_for};
-use smb::{ShareSource, ShareSpec};
 use tenure_catalog::{Accounts, Kind, Record, address_of, key, quoted, server_rules, share_spec};
 use tenure_common::catalog_files;
 use tenure_common::config::{Config, share_record};
@@ -161,7 +161,7 @@ impl CatalogNode {
         let is_new = |kind: Kind| followed.as_ref().is_none_or(|followed| catalog.may_differ(followed, kind as u8));
         let domain = tokio::task::block_in_place(|| {
             if imported && let Err(error) = catalog_files::note_files_imported(&self.config.data) {
-                tracing::warn!(target: "tenure::serve::catalog::follow", %error, "cannot note in the data folder that the node's files no longer count; tenure user may go on editing them");
+                tracing::warn!(%error, "cannot note in the data folder that the node's files no longer count; tenure user may go on editing them");
             }
             if [Kind::Domain, Kind::Computer, Kind::Idmap, Kind::DirectoryIds].into_iter().any(is_new) {
                 self.follow_domain(front, &catalog)
@@ -177,7 +177,7 @@ impl CatalogNode {
             clients.apply_changes().await;
         }
         if timeout(ADDRESSES_WITHIN, front.pool.settled()).await.is_err() {
-            tracing::warn!(target: "tenure::serve::catalog::follow", "an address that has left the pool is still on this machine; it expires within seconds");
+            tracing::warn!("an address that has left the pool is still on this machine; it expires within seconds");
         }
     }
 
@@ -203,7 +203,6 @@ impl CatalogNode {
             rival
                 .inspect(|rival| {
                     tracing::warn!(
-                        target: "tenure::serve::catalog::follow",
                         share = own.name,
                         of_catalog = rival.name,
                         "a share of the node's file is ignored: one of the catalog has its name, id or folder"

@@ -50,7 +50,7 @@ impl CatalogNode {
                 match call().await {
                     Ok(answer) => return answer,
                     Err(error) => {
-                        tracing::debug!(target: "tenure::serve::catalog::members", %node, %error, "a member has not answered a question about the catalog");
+                        tracing::debug!(%node, %error, "a member has not answered a question about the catalog");
                     }
                 }
                 sleep(RETRY_PAUSE).await;

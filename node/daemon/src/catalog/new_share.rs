@@ -52,7 +52,7 @@ impl Settings {
             if self.get(key::PERMISSIONS).is_some() {
                 return None;
             }
-            if !smb::may_chown() {
+            if !files::may_chown() {
                 return Some(
                     "the node does not run as root, so the share has Windows permissions in place of Unix ones".to_owned(),
                 );

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::Rates;
 use futures::future::join_all;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::rate_service_server::RateService;
-use smb::Rates;
 use tokio::time::MissedTickBehavior;
 use tonic::{Request, Response};
 

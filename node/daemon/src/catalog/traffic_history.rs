@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use files::TrafficTotals;
 use rpc::proto::v1 as pb;
-use smb::TrafficTotals;
 
 /// All nodes begin their periods at the same seconds, so that a graph can add them up.
 pub(crate) const PERIOD_SECONDS: u64 = 30;

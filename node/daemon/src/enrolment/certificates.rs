@@ -10,7 +10,7 @@ use rpc::proto::v1::certificate_service_server::CertificateService;
 use rpc::tls::Role;
 use tenure_catalog::authority::{Authority, der, id_of};
 use tenure_catalog::certificates::{Authorities, Restrictions, revoked_name};
-use tenure_catalog::{Draft, GUARDS_SINCE, Kind, Record, from_hex, hex, quoted};
+use tenure_catalog::{Draft, Kind, Record, from_hex, hex, quoted};
 use tenure_common::credentials;
 use tonic::{Request, Response, Status};
 
@@ -103,12 +103,11 @@ impl CatalogNode {
         })
     }
 
-    async fn require_guards(&self, feature: &str) -> Result<(), Status> {
-        self.options
-            .tls
-            .as_ref()
-            .ok_or_else(|| Status::failed_precondition("the cluster talks plain text, and has no certificates"))?;
-        self.require_level(feature, GUARDS_SINCE).await
+    fn require_tls(&self) -> Result<(), Status> {
+        if self.options.tls.is_none() {
+            return Err(Status::failed_precondition("the cluster talks plain text, and has no certificates"));
+        }
+        Ok(())
     }
 
     async fn revoke(&self, request: pb::RevokeCertificateRequest) -> Result<pb::RevokeCertificateResponse, Status> {
@@ -119,7 +118,7 @@ impl CatalogNode {
         if id.is_some() == node.is_some() {
             return Err(Status::invalid_argument("id, node: name either a node or the 32 hexadecimal digits of a key's id"));
         }
-        self.require_guards("revoking a certificate").await?;
+        self.require_tls()?;
         let prepare = |mut draft: Draft| async move {
             let known = of_machines(draft.base()).into_iter().find(|entry| Some(&entry.id) == id.as_ref());
             let named =
@@ -150,7 +149,7 @@ impl CatalogNode {
     }
 
     async fn rotate(&self, request: &pb::RotateAuthorityRequest) -> Result<pb::RotateAuthorityResponse, Status> {
-        self.require_guards("replacing the authority").await?;
+        self.require_tls()?;
         self.found().await?;
         let prepare = |mut draft: Draft| async move {
             let mut authorities = self.authorities(draft.base()).ok_or_else(|| {

@@ -122,7 +122,7 @@ impl CatalogNode {
             let files = self.files_for(&wanted, folder).await?;
             tokio::task::block_in_place(|| credentials::write(&folder.path, &files)).map_err(|failure| failure.to_string())?;
             if files.iter().any(|(name, ..)| *name == "tls.crt") {
-                tracing::info!(target: "tenure::serve::catalog::renewal", holder = %folder.holder, "the node has renewed a certificate");
+                tracing::info!(holder = %folder.holder, "the node has renewed a certificate");
             }
         }
         tls.reload(node).map_err(|error| error.to_string())?;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use identity::domain::now;
 use lease::Catalog;
 use raft::Consistency;
 use raft::types::NodeId;
@@ -10,7 +11,6 @@ use rcgen::SubjectPublicKeyInfo;
 use rpc::EventKind;
 use rpc::proto::v1 as pb;
 use rpc::tls::Role;
-use smb::domain::now;
 use tenure_catalog::authority::{Authority, der, id_of, pem_blocks};
 use tenure_catalog::certificates::{Authorities, TOKEN_MAKERS, revoked_name};
 use tenure_catalog::{Draft, Kind, Record};

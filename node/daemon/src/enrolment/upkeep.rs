@@ -48,7 +48,7 @@ impl CatalogNode {
             };
             match work.await {
                 Err(problem) if logged.as_ref() != Some(&problem) => {
-                    tracing::warn!(target: "tenure::serve::catalog::upkeep", "{}; the node tries again", logged.insert(problem));
+                    tracing::warn!("{}; the node tries again", logged.insert(problem));
                 }
                 Err(_) | Ok(()) => {}
             }
@@ -64,7 +64,7 @@ impl CatalogNode {
         let members = self.members().await.map_err(|status| status.message().to_owned())?;
         for newcomer in &newcomers {
             let (Ok(node), Some(address)) = (newcomer.name.parse::<NodeId>(), newcomer.text("address")) else { continue };
-            let is_late = newcomer.parsed("since") < Some(smb::domain::now() - NEWCOMER_WAITS);
+            let is_late = newcomer.parsed("since") < Some(identity::domain::now() - NEWCOMER_WAITS);
             match (members.iter().any(|member| member.node == node), newcomer.flag(key::ADDED)) {
                 (true, true) => {}
                 (true, false) => self.replace_newcomer(newcomer, Some(newcomer.clone().with("added", true))).await?,
@@ -77,7 +77,7 @@ impl CatalogNode {
         let has_joined = |member: &MemberStatus| newcomers.iter().any(|newcomer| newcomer.name == member.node.to_string());
         for node in to_promote(&members, has_joined) {
             self.coordinator.promote(node).await.map_err(|error| format!("cannot make {node} a voter: {error}"))?;
-            tracing::info!(target: "tenure::serve::catalog::upkeep", %node, "a node that has joined with a token votes now");
+            tracing::info!(%node, "a node that has joined with a token votes now");
         }
         Ok(())
     }
@@ -87,7 +87,7 @@ impl CatalogNode {
         if status.is_ok_and(|status| status.node == node.get() && status.ready && !status.formed) {
             let added = self.coordinator.add_learner(node, Member { address: address.to_owned() }).await;
             added.map_err(|error| format!("cannot add {node} at {address}: {error}"))?;
-            tracing::info!(target: "tenure::serve::catalog::upkeep", %node, address, "a node that has joined with a token is a learner now");
+            tracing::info!(%node, address, "a node that has joined with a token is a learner now");
         }
         Ok(())
     }

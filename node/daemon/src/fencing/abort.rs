@@ -11,7 +11,7 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use smb::files::Storage;
+use storage::Storage;
 use tenure_common::exit::Failure;
 use tenure_sdk::aligned;
 
@@ -47,7 +47,6 @@ impl FenceNode {
 /// caller then has to end the process.
 pub(crate) fn start_anew() -> Failure {
     tracing::warn!(
-        target: "tenure::serve::fencing::abort",
         "the node may be fenced while calls wait in the kernel's CephFS client; it starts anew, so that they cannot land late"
     );
     stderr::flush();

@@ -9,10 +9,10 @@ use std::io::ErrorKind;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use files::Shares;
 use lease::{FenceOrder, FencePhase, OPENS_PER_ORDER_MAX, ServerId, State, VolumeId, Writes, WrittenOpen};
 use raft::Consistency;
-use smb::Shares;
-use smb::files::Storage;
+use storage::Storage;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 

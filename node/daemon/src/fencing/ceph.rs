@@ -9,7 +9,7 @@ use futures::future::try_join_all;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use smb::files::CephMount;
+use storage::CephMount;
 use tenure_common::config::FenceCommands;
 use tokio::sync::{OnceCell, Semaphore};
 

@@ -8,8 +8,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use smb::Shares;
-use smb::files::Storage;
+use files::Shares;
+use storage::Storage;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
@@ -79,10 +79,10 @@ pub(super) async fn watch(shares: Arc<Shares>) {
                 match connection.reset() {
                     Ok(()) => {
                         lost.add(&shares, brick);
-                        tracing::warn!(target: "tenure::serve::fencing::cut_off", %brick, bytes, "the node is cut off, and has reset a connection to GlusterFS so that no write lands late");
+                        tracing::warn!(%brick, bytes, "the node is cut off, and has reset a connection to GlusterFS so that no write lands late");
                     }
                     Err(error) if !std::mem::replace(&mut has_warned, true) => {
-                        tracing::warn!(target: "tenure::serve::fencing::cut_off", %brick, %error, "the node cannot reset a connection to GlusterFS, so a write may land late; that takes CAP_NET_ADMIN");
+                        tracing::warn!(%brick, %error, "the node cannot reset a connection to GlusterFS, so a write may land late; that takes CAP_NET_ADMIN");
                     }
                     Err(_) => {}
                 }

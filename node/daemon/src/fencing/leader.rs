@@ -131,7 +131,7 @@ impl Case {
             let Some(fencing) = table.servers.remove(&self.server).filter(is_pending) else { return };
             let waited = fencing.quarantine.as_ref().map_or(Duration::ZERO, |quarantine| table.now.since(quarantine.since));
             if let Err(why) = self.step(&fencing, waited, table.alive.contains(&self.server)).await {
-                tracing::debug!(target: "tenure::serve::fencing::leader", %why, server = %self.server, "an order of a fence may not be in the log; the leader tries again");
+                tracing::debug!(%why, server = %self.server, "an order of a fence may not be in the log; the leader tries again");
                 sleep(ASK_EVERY).await;
             }
         }
@@ -174,9 +174,7 @@ impl Case {
                 self.node.tell(format!(
                     "no fence protects the storage of {node}: the leader releases its {files}, and a write may land late"
                 ));
-                if self.node.knows_outages() {
-                    self.enter(FenceOrder::LoseWrites).await?;
-                }
+                self.enter(FenceOrder::LoseWrites).await?;
                 self.enter(FenceOrder::Release { through, except: Vec::new() }).await
             }
             Step::Wait if !is_under_way => {
@@ -298,7 +296,7 @@ impl Case {
         if Instant::now() >= self.hand_over_at {
             self.hand_over_at = Instant::now() + HAND_OVER_EVERY;
             if let Err(error) = self.node.coordinator.transfer_leadership(None).await {
-                tracing::debug!(target: "tenure::serve::fencing::leader", %error, "no other node takes over the fence");
+                tracing::debug!(%error, "no other node takes over the fence");
             }
         }
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use prost::Message;
 use raft::types::NodeId;
-use smb::files::{CephMount, WriteCache};
+use storage::{CephMount, WriteCache};
 
 /// The most caches that fit into a node's first record. After a crash, a node with more mounts
 /// syncs only the caches in the record.

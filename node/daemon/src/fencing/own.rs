@@ -5,13 +5,13 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use files::{FenceOrders, Shares};
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
 use lease::{ConnectionId, FenceOrder, FencePhase, Fencing, ServerId, Writes, WrittenOpen};
 use raft::Consistency;
-use smb::files::{CephMount, Storage};
-use smb::{FenceOrders, Shares};
+use storage::{CephMount, Storage};
 use tenure_sdk::aligned;
 use tokio::time::Instant;
 
@@ -36,10 +36,6 @@ impl Orders {
 impl FenceOrders for Orders {
     fn abandon(&self, connection: ConnectionId) -> BoxFuture<'_, bool> {
         self.enter(FenceOrder::Abandon(connection))
-    }
-
-    fn knows_writes(&self) -> bool {
-        self.0.upgrade().is_some_and(|node| node.knows_outages())
     }
 
     fn note_writes(&self, writes: Writes, opens: Vec<WrittenOpen>) -> BoxFuture<'_, bool> {
@@ -100,10 +96,9 @@ impl FenceNode {
             && !is_lost
             // The restart check still reads the previous process's mounts from the table.
             && self.has_settled_restart.load(Ordering::Relaxed)
-            && self.has_rule_level()
             && let Err(problem) = self.order(server, FenceOrder::Declare(records)).await
         {
-            tracing::debug!(target: "tenure::serve::fencing::own", problem, "the table may lack this node's mounts; the node tries again");
+            tracing::debug!(problem, "the table may lack this node's mounts; the node tries again");
         }
     }
 
@@ -157,7 +152,7 @@ impl FenceNode {
             }
             Err(problem) => {
                 if self.ceph.problems.lock().insert(mount.client, problem.clone()).is_none() {
-                    tracing::warn!(target: "tenure::serve::fencing::own", point = %mount.point.display(), "the node cannot evict a mount of CephFS: {problem}");
+                    tracing::warn!(point = %mount.point.display(), "the node cannot evict a mount of CephFS: {problem}");
                 }
             }
         }

@@ -10,11 +10,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::Shares;
 use futures::future::join_all;
 use lease::{FenceOrder, ServerId};
 use rpc::proto::v1 as pb;
-use smb::Shares;
-use smb::files::Storage;
+use storage::Storage;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 use tokio::task::spawn_blocking;
@@ -145,7 +145,7 @@ impl FenceNode {
                 if self.leads()
                     && let Err(error) = self.coordinator.transfer_leadership(None).await
                 {
-                    tracing::debug!(target: "tenure::serve::fencing::reach", %error, "no other node takes over from a leader that cannot reach Ceph");
+                    tracing::debug!(%error, "no other node takes over from a leader that cannot reach Ceph");
                 }
                 if is_slow || is_slow_elsewhere {
                     self.ask_for_own_fence(server, &shares, &cut).await;
@@ -183,7 +183,7 @@ impl FenceNode {
                     "this node cannot reach Ceph at {daemon}, and the others can, so the node has asked for its fence"
                 )),
                 Err(problem) => {
-                    tracing::debug!(target: "tenure::serve::fencing::reach", problem, "the node's request for its fence may not be in the log");
+                    tracing::debug!(problem, "the node's request for its fence may not be in the log");
                 }
             }
         }

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::Shares;
 use lease::{FencePhase, ServerId};
 use raft::Consistency;
-use smb::Shares;
-use smb::files::{CephMount, Storage, Threads};
+use storage::{CephMount, Storage, Threads};
 use tokio::time::{sleep, timeout};
 
 use super::mounts::{CephSession, Mounts};

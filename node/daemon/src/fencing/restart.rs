@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use files::Shares;
 use futures::future::join_all;
 use lease::{FenceOrder, ServerId};
 use raft::Consistency;
-use smb::Shares;
-use smb::files::{CephMount, Threads};
+use storage::{CephMount, Threads};
 use tokio::time::sleep;
 
 use super::FenceNode;
@@ -48,7 +48,7 @@ impl FenceNode {
     pub(super) async fn settle_former_server(&self, server: ServerId) -> bool {
         let Some((lost, _)) = self.lost_mounts(server).await else { return false };
         let is_own = lost.is_some_and(|mounts| mounts.node == self.coordinator.node());
-        !(is_own && self.knows_outages()) || self.order(server, FenceOrder::LoseWrites).await.is_ok()
+        !is_own || self.order(server, FenceOrder::LoseWrites).await.is_ok()
     }
 
     /// Returns the server's declared mounts if one of its incarnations is in quarantine, and
@@ -81,9 +81,9 @@ impl FenceNode {
         // On the kernel's CephFS client, a sync also waits for the requests whose callers were
         // killed.
         let synced = join_all(mounts.caches.iter().map(|&cache| threads.run(move || cache.sync()))).await;
-        if (has_lost_a_mount || synced.iter().any(Result::is_err)) && self.knows_outages() {
+        if has_lost_a_mount || synced.iter().any(Result::is_err) {
             while let Err(problem) = self.order(server, FenceOrder::LoseWrites).await {
-                tracing::debug!(target: "tenure::serve::fencing::restart", problem, "the table may not know that this node has lost its mounts; the node tries again");
+                tracing::debug!(problem, "the table may not know that this node has lost its mounts; the node tries again");
                 sleep(LOOK_EVERY).await;
             }
         }

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::UNIX_EPOCH;
 
-use lease::{FENCING_SINCE, FenceOrder, FencePhase, Fencing, Incarnation, ServerId};
+use files::{Busy, LateChange};
+use lease::{FenceOrder, FencePhase, Fencing, Incarnation, ServerId};
 use raft::Consistency;
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::fence_service_server::{FenceService, FenceServiceServer};
 use rpc::proto::v1::storage_service_server::{StorageService, StorageServiceServer};
-use smb::files::Storage;
-use smb::{Busy, LateChange};
+use storage::Storage;
 use tenure_common::config::FenceCommands;
 use tenure_sdk::convert;
 use tonic::service::Routes;
@@ -74,7 +74,6 @@ impl FenceNode {
         let (mut protected, mut warning) = (false, String::new());
         let how = match (storage, declared) {
             (Storage::Local, _) => return None,
-            (_, None) if !self.has_rule_level() => format!("the cluster does not follow rule level {FENCING_SINCE} yet"),
             (_, None) => FenceCommands::UNDECLARED.to_owned(),
             (Storage::Ceph(mount), Some(mounts)) if mounts.session_of(mount).is_some() => {
                 protected = true;
@@ -130,11 +129,7 @@ impl FenceNode {
         let mut all =
             table.servers.into_iter().filter_map(|(server, fencing)| Some((server, Mounts::decode(&fencing.mounts)?, fencing)));
         let (server, mounts, fencing) = all.find(|(_, mounts, _)| mounts.node == node).ok_or_else(|| {
-            Status::failed_precondition(if self.has_rule_level() {
-                format!("{node} serves no share on a remote mount, so there is nothing to fence")
-            } else {
-                format!("fences need rule level {FENCING_SINCE}; tenure upgrade check shows what holds the level back")
-            })
+            Status::failed_precondition(format!("{node} serves no share on a remote mount, so there is nothing to fence"))
         })?;
         Ok((server, fencing, mounts))
     }

@@ -6,9 +6,9 @@
 
 use std::time::{Duration, Instant};
 
+use files::{Outage, Round};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use smb::{Outage, Round};
 
 use super::decision::{Answer, Facts, Fences, Step, decide};
 use super::reach::CUT_MAX;

@@ -8,9 +8,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::Shares;
 use lease::{FenceOrder, ServerId};
-use smb::Shares;
-use smb::files::Storage;
+use storage::Storage;
 use tenure_sdk::aligned;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -59,7 +59,7 @@ impl FenceNode {
                         );
                     }
                     Err(problem) => {
-                        tracing::debug!(target: "tenure::serve::fencing::stalled", problem, "the node's request for its fence may not be in the log");
+                        tracing::debug!(problem, "the node's request for its fence may not be in the log");
                     }
                 }
                 unread = Unread::default();

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use smb::Shares;
-use smb::files::{Storage, Threads};
+use files::Shares;
+use storage::{Storage, Threads};
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// Mounts that the node syncs at a time. Each may hang.
@@ -24,7 +24,7 @@ pub(super) async fn watch(shares: Arc<Shares>) {
             for point in kernel_mounts(&shares) {
                 threads.run_detached(move || {
                     if let Err(error) = sync(&point) {
-                        tracing::warn!(target: "tenure::serve::fencing::write_back", point = %point.display(), %error, "the node cannot sync a mount before its fence; writes that no client has flushed may be lost");
+                        tracing::warn!(point = %point.display(), %error, "the node cannot sync a mount before its fence; writes that no client has flushed may be lost");
                     }
                 });
             }

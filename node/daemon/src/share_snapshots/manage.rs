@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use files::Snapshotting;
 use rpc::proto::v1 as pb;
-use smb::Snapshotting;
 use tenure_catalog::{Record, quoted};
 use tonic::Status;
 

@@ -44,7 +44,7 @@ impl CatalogNode {
             let catalog = self.applied();
             let all = known.take().filter(|(last, _)| !catalog.may_differ(last, Kind::Share as u8));
             let (catalog, all) = known.insert((catalog.clone(), all.map_or_else(|| schedules(&catalog), |(_, all)| all)));
-            let now = smb::domain::now();
+            let now = identity::domain::now();
             for &(share, Schedule { every, .. }) in &*all {
                 let interval = now - now % every.as_secs().max(1);
                 if last_interval(Record::find(catalog, Kind::Schedule, &share.to_string())) < interval {
@@ -77,9 +77,9 @@ impl CatalogNode {
             // An earlier leader has had it taken.
             Ok(taken) if taken.name.is_empty() => {}
             Ok(pb::TakeSnapshotResponse { name, share, node, late, warnings }) => {
-                tracing::info!(target: "tenure::serve::catalog::schedule", share, name, node, "a scheduled snapshot is taken");
+                tracing::info!(share, name, node, "a scheduled snapshot is taken");
                 for pb::LateClient { client, user, path, files } in late {
-                    tracing::warn!(target: "tenure::serve::catalog::schedule",
+                    tracing::warn!(
                         share,
                         name,
                         client,
@@ -90,11 +90,11 @@ impl CatalogNode {
                     );
                 }
                 for warning in warnings {
-                    tracing::warn!(target: "tenure::serve::catalog::schedule", share, name, "{warning}");
+                    tracing::warn!(share, name, "{warning}");
                 }
             }
             Err(status) => {
-                tracing::error!(target: "tenure::serve::catalog::schedule",
+                tracing::error!(
                     share = request.share,
                     "a scheduled snapshot has failed, and the leader tries again: {}",
                     status.message()
@@ -118,7 +118,7 @@ impl CatalogNode {
             std::future::ready(Ok((draft, ())))
         };
         if let Err(status) = self.transact(rand::random(), prepare).await {
-            tracing::warn!(target: "tenure::serve::catalog::schedule", share, why = status.message(), "cannot store the state of a schedule; the next snapshot does");
+            tracing::warn!(share, why = status.message(), "cannot store the state of a schedule; the next snapshot does");
         }
     }
 

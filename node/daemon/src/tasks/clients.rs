@@ -5,15 +5,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::{is_at_or_below, means_user};
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use lease::{OpenId, case};
 use raft::{Consistency, MemberStatus};
 use rpc::proto::v1 as pb;
-use rpc::proto::v1::run_task_request::Task;
-use rpc::proto::v1::run_task_response::Done;
-use smb::{is_at_or_below, means_user};
-use tenure_catalog::{HELP_DESK_SINCE, quoted};
+use tenure_catalog::quoted;
 use tenure_common::output::{count, some_of};
 use tenure_common::status::file_path;
 use tokio::time::{Instant, timeout_at};
@@ -48,7 +46,7 @@ pub(super) struct Search {
 /// A path in one case and one Unicode form, with one kind of separator, and without the characters
 /// that Macs send for `:` and the like.
 fn comparable(path: &str) -> String {
-    case::fold(&smb::without_private_characters(path).nfc().collect::<String>()).replace('/', "\\")
+    case::fold(&files::without_private_characters(path).nfc().collect::<String>()).replace('/', "\\")
 }
 
 impl Search {
@@ -155,12 +153,6 @@ impl CatalogNode {
         if member.node == self.config.node {
             return self.own_open_files(search).await;
         }
-        // Older nodes know only the call without a text.
-        if search.words.is_empty() {
-            let done = self.run_at(member, Task::ListOpens(search.wanted.clone()), PAGE_WITHIN).await?;
-            return if let Some(Done::Opens(page)) = done { Ok(page) } else { Err(super::wrong_answer()) };
-        }
-        self.require_level_of(member, HELP_DESK_SINCE).await?;
         let request =
             pb::SearchOpenFilesRequest { page: Some(search.wanted.clone()), text: search.text.clone(), is_forwarded: true };
         let answer = self.others.clone().within(PAGE_WITHIN).search_open_files(&member.member.address, request).await;

@@ -8,10 +8,11 @@ mod conflicts;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use files::Connecting;
+use identity::domain::{Query, SidType, look_up};
+use identity::{Accounts, Token};
 use rpc::proto::v1 as pb;
-use smb::domain::{Query, SidType, look_up};
-use smb::{Accounts, Connecting, Token};
-use tenure_catalog::{HELP_DESK_SINCE, Kind, Record, key, quoted};
+use tenure_catalog::{Kind, Record, key, quoted};
 use tenure_common::status::file_path;
 use tonic::{Code, Status};
 
@@ -153,16 +154,11 @@ impl CatalogNode {
         let request = pb::ExplainAccessRequest { is_forwarded: true, ..request };
         let others = self.others.clone().within(FORWARDED_WITHIN);
         for member in self.members().await?.iter().filter(|member| member.node != self.config.node) {
-            if self.require_level_of(member, HELP_DESK_SINCE).await.is_err() {
-                continue;
-            }
             match others.explain_access(&member.member.address, request.clone()).await.map_err(status_of) {
                 Err(status) if matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded) => {}
                 answer => return answer,
             }
         }
-        Err(Status::failed_precondition(
-            "no reachable node serves the share, or those that do are too old for this command: tenure doctor says why",
-        ))
+        Err(Status::failed_precondition("no reachable node serves the share: tenure doctor says why"))
     }
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use raft::MemberStatus;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::help_desk_service_server::HelpDeskService;
-use tenure_catalog::HELP_DESK_SINCE;
 use tonic::{Request, Response, Status};
 
 use super::clients::Search;
@@ -26,7 +25,6 @@ impl CatalogNode {
         if member.node == self.config.node {
             return Ok(self.traffic_history(share));
         }
-        self.require_level_of(member, HELP_DESK_SINCE).await?;
         let request = pb::ReadTrafficHistoryRequest { share: share.to_owned() };
         self.others.clone().within(HISTORY_WITHIN).read_traffic_history(&member.member.address, request).await.map_err(status_of)
     }

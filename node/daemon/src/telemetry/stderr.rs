@@ -156,9 +156,9 @@ fn write_some(log: Log, (reported, reported_at): &mut (u64, Instant)) -> bool {
         let dropped = total - *reported;
         match log {
             Log::Node => {
-                tracing::warn!(target: "tenure::telemetry::stderr", dropped, total, "the node has dropped log lines, because standard error did not take them");
+                tracing::warn!(dropped, total, "the node has dropped log lines, because standard error did not take them");
             }
-            Log::Audit => tracing::warn!(target: smb::AUDIT_TARGET, action = "gap", dropped, total),
+            Log::Audit => tracing::warn!(target: files::AUDIT_TARGET, action = "gap", dropped, total),
         }
         (*reported, *reported_at) = (total, Instant::now());
     }
@@ -208,7 +208,7 @@ impl MakeWriter<'_> for Lines {
     }
 
     fn make_writer_for(&self, event: &Metadata<'_>) -> Lines {
-        Lines(if event.target() == smb::AUDIT_TARGET {
+        Lines(if event.target() == files::AUDIT_TARGET {
             Some(Log::Audit)
         } else {
             self.0.filter(|_| !super::is_noise_of_stop(event))

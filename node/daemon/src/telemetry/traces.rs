@@ -34,7 +34,7 @@ pub(super) struct Sending(Arc<BatchSpanProcessor>);
 impl Drop for Sending {
     fn drop(&mut self) {
         if let Err(error) = self.0.shutdown_with_timeout(SEND_LAST) {
-            tracing::debug!(target: "tenure::telemetry::traces", %error, "the last traces were not sent");
+            tracing::debug!(%error, "the last traces were not sent");
         }
     }
 }

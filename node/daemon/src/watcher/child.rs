@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::{join_all, select_ok};
+use pool::{self, PoolAddress};
 use rpc::proto::v1 as pb;
 use rustix::io::retry_on_intr;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
-use smb::files::Threads;
-use smb::pool::{self, PoolAddress};
+use storage::Threads;
 use tenure_common::credentials::load_tls;
 use tenure_common::exit::Failure;
 use tenure_sdk::Admin;

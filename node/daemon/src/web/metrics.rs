@@ -87,7 +87,7 @@ fn node(registry: &mut Registry, web: &Web) {
         "Audit lines that standard error did not take",
         crate::telemetry::stderr::dropped_of_audit(),
     );
-    let refusals = smb::descriptor_refusals();
+    let refusals = files::budget::descriptor_refusals();
     counter(registry, "descriptor_refusals", "Opens and connections of clients refused at the limit of open files", refusals);
     budgets(registry, web);
     counter(registry, "smb_servers_expired", "SMB servers that stopped responding and timed out", chronicle.expired());
@@ -153,7 +153,7 @@ fn early_answers(registry: &mut Registry, custody: lease::CustodyCounts) {
 
 fn storage_calls(registry: &mut Registry) {
     let calls = Family::<[(&str, &str); 1], Counter>::default();
-    for (call, count) in smb::storage_calls() {
+    for (call, count) in storage::storage_calls() {
         calls.get_or_create(&[("call", call)]).inc_by(count);
     }
     registry.register("storage_calls", "System calls of this node to the file systems of its shares", calls);
@@ -161,17 +161,22 @@ fn storage_calls(registry: &mut Registry) {
 
 /// The budgets of memory, and their use.
 fn budgets(registry: &mut Registry, web: &Web) {
-    let (used, budget) = smb::memory_in_use();
+    let (used, budget) = files::budget::memory_in_use();
     gauge(registry, "client_memory_bytes", "Memory of the requests and responses of clients", used);
     gauge(registry, "client_memory_budget_bytes", "The most memory that they may have", budget);
-    counter(registry, "memory_waits", "Requests of clients that have waited for memory", smb::memory_waits());
-    let (used, budget) = smb::state_in_use();
+    counter(registry, "memory_waits", "Requests of clients that have waited for memory", files::budget::memory_waits());
+    let (used, budget) = files::budget::state_in_use();
     gauge(registry, "client_state_bytes", "Memory of what clients keep on this node between their requests", used);
     gauge(registry, "client_state_budget_bytes", "The most memory that this state may have", budget);
-    let (used, budget) = web.catalog.front().map_or((0, smb::table_room()), |front| front.shares.table_in_use());
+    let (used, budget) = web.catalog.front().map_or((0, files::budget::table_room()), |front| front.shares.table_in_use());
     gauge(registry, "table_bytes", "Estimated memory of the lease table, on a node that serves clients", used);
     gauge(registry, "table_budget_bytes", "The most memory that clients may make the table take", budget);
-    counter(registry, "budget_refusals", "Requests and connections of clients refused at a budget", smb::budget_refusals());
+    counter(
+        registry,
+        "budget_refusals",
+        "Requests and connections of clients refused at a budget",
+        files::budget::budget_refusals(),
+    );
 }
 
 /// The address pool, if the node has one.
@@ -210,7 +215,7 @@ fn domain(registry: &mut Registry, state: AccountState) {
 }
 
 /// Registers the metrics of durable opens whose writes are at risk or lost.
-fn durable_writes(registry: &mut Registry, shares: Option<&smb::Shares>) {
+fn durable_writes(registry: &mut Registry, shares: Option<&files::Shares>) {
     let (unstored, damaged) = shares.map(|shares| (shares.unstored_opens(), shares.damaged_opens())).unwrap_or_default();
     gauge(registry, "opens_with_unstored_writes", "Durable opens of this node that a power cut would damage", unstored);
     counter(registry, "damaged_opens", "Durable opens that may have lost answered writes, on any node", damaged);

@@ -3,11 +3,11 @@
 use std::fmt;
 use std::time::Duration;
 
+use files::{Fault, LATENCY_BOUNDS_MICROS, Shares, TrafficTotals};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 use rpc::proto::v1::ShareSpace;
-use smb::{Fault, LATENCY_BOUNDS_MICROS, Shares, TrafficTotals};
 
 /// The shares at one moment.
 #[derive(Debug)]

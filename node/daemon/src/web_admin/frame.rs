@@ -1,7 +1,7 @@
 //! The frame of all pages, and the parts that several pages have. The templates escape all text.
 
+use identity::auth::PageRole;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use smb::auth::PageRole;
 use tenure_common::output::printable;
 use tenure_common::status::ClusterReport;
 

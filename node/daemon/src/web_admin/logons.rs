@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
+use identity::auth::{Administrator, PageRole};
+use identity::domain::now;
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
-use smb::auth::{Administrator, PageRole};
-use smb::domain::now;
 use tenure_catalog::{Draft, Kind, Record, hex, key, quoted, viewer_sids};
 use tonic::Status;
 
@@ -38,8 +38,8 @@ impl Guesses {
         if all.get(&host).map_or(all.len() >= GUESSERS_MAX, |(_, count)| *count >= GUESSES_MAX) {
             return false;
         }
-        let network = smb::network(host);
-        let neighbours = all.range(network..).take_while(|(other, _)| smb::network(**other) == network);
+        let network = files::budget::network(host);
+        let neighbours = all.range(network..).take_while(|(other, _)| files::budget::network(**other) == network);
         if neighbours.map(|(_, (_, count))| count).sum::<u32>() >= GUESSES_PER_NETWORK_MAX {
             return false;
         }
@@ -82,7 +82,7 @@ impl Logon {
 impl Site {
     /// The newest accounts. A node without a majority may have missed a change, so it admits
     /// nobody.
-    async fn accounts(&self) -> Result<smb::Accounts<'_>, Status> {
+    async fn accounts(&self) -> Result<identity::Accounts<'_>, Status> {
         self.node().follow_newest().await?;
         Ok(self.node().front().ok_or_else(|| Status::unavailable("the node knows no users"))?.accounts())
     }
@@ -103,7 +103,7 @@ impl Site {
 
     /// Checks a password, and returns the cookie of a new logon.
     pub(super) async fn log_on(&self, peer: SocketAddr, name: &str, password: &str) -> Result<String, Status> {
-        let (accounts, host) = (self.accounts().await?, smb::host(peer.ip()));
+        let (accounts, host) = (self.accounts().await?, files::budget::host(peer.ip()));
         if !self.guesses.admit(host, Instant::now()) {
             return Err(Status::resource_exhausted("Too many logons have failed. Try again in a minute."));
         }

@@ -104,7 +104,6 @@ impl CatalogNode {
     pub(crate) async fn set_web_admin(&self, request: &pb::SetWebAdminRequest) -> Result<pb::SetWebAdminResponse, Status> {
         let port = u16::try_from(request.port).map_err(|_| Status::invalid_argument("port: must be at most 65535"))?;
         if request.enabled {
-            self.require_level("administration in the browser", lease::MANAGEMENT_SINCE).await?;
             self.require_privacy().await?;
             self.refuse_own_port(port)?;
         }

@@ -87,7 +87,7 @@ pub struct Chaos {
     #[arg(long, requires_all = ["files", "attach"], conflicts_with_all = ["duration", "output"])]
     pub(crate) driven: bool,
     /// For --files with --attach: the rule level of the older build that the nodes run at first
-    #[arg(long, value_name = "LEVEL", requires_all = ["files", "attach"])]
+    #[arg(long, value_name = "LEVEL", requires_all = ["files", "attach"], value_parser = clap::value_parser!(u32).range(i64::from(lease::SERVING_SINCE)..))]
     pub(crate) old_rule_level: Option<u32>,
     /// For --files with --attach: SMB clients flush their writes, because a fault can discard a mount's cache
     #[arg(long, requires_all = ["files", "attach"])]

@@ -123,7 +123,7 @@ async fn on_own_cluster(
     let old_rule_level = chaos.other_build.is_some().then(|| testbed.rule_level());
     let (smb, nfs) = (testbed.smb().into_values().collect(), testbed.nfs().into_values().collect());
     let has_late_mounts = !chaos.folder.is_empty();
-    let cluster = Cluster { smb, nfs, pool: Vec::new(), users, old_rule_level, has_late_mounts, loses_caches: false };
+    let cluster = Cluster { smb, nfs, pool: Vec::new(), users, has_late_mounts, loses_caches: false };
     let (happenings, over) = (Happenings::begin_with(&target), CancellationToken::new());
     happenings.now(Happened::Run { seed, attached: false, old_rule_level });
     let run = Run::new(cluster, Log::new(happenings.recorder.clone()), Pacer::new(chaos.pace, false), seed);

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use lease::{ClientGuid, CreateGuid, LeaseKey};
 use smb::client::{Client, Handle};
-use smb::wire::FileId;
+use smb_wire::wire::FileId;
 use tenure_common::exit::Failure;
 
 use super::smb::{connect, expect, failed, lease_of, opened};

@@ -3,8 +3,8 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use pool::{self, PoolAddress};
 use raft::types::NodeId;
-use smb::pool::{self, PoolAddress};
 use tenure_common::exit::Failure;
 use tenure_common::pool::move_address;
 use tenure_common::status::survey::survey;

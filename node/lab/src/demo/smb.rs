@@ -6,7 +6,7 @@ use std::time::Instant;
 use lease::{Caching, ClientGuid, CreateGuid, LeaseKey};
 use raft::types::NodeId;
 use smb::client::{Client, ClientError, Handle};
-use smb::wire::create::CreateResponse;
+use smb_wire::wire::create::CreateResponse;
 use tenure_common::exit::Failure;
 
 use super::actors::within;

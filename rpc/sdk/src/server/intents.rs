@@ -1,4 +1,4 @@
-//! Intents, which make a change of names one transaction. The cluster has to follow rule level 12.
+//! Intents, which make a change of names one transaction.
 
 use std::sync::Arc;
 

@@ -21,7 +21,7 @@ impl Server {
         self.inner.fence.borrow().allows(now).then_some(term)
     }
 
-    /// Asks for a promise in the background, unless the server has it for a while or has just asked. The cluster has to follow rule level 8.
+    /// Asks for a promise in the background, unless the server has it for a while or has just asked.
     #[doc(hidden)]
     pub fn want_promise(&self, subject: Subject) {
         self.ask_for_promise(subject, || subject.request());

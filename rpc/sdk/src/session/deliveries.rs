@@ -18,7 +18,6 @@ impl Session {
     pub(super) fn on_message(&mut self, message: pb::AttachResponse) {
         let now = Instant::now();
         self.last_message = now;
-        let rule_level = message.rule_level;
         for delivery in message.deliveries {
             let index = delivery.index;
             self.seen_index = self.seen_index.max(index);
@@ -49,7 +48,7 @@ impl Session {
                 Told::Failure { sequence, reason, message } => self.on_failure(sequence, reason, message, now),
             }
         }
-        self.accept_use(rule_level);
+        self.accept_use();
     }
 
     /// A request waits.

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use lease::{ConnectionId, FREE_USE_SINCE, FileKey, NoticeNumber, OpenId, Sequence, SessionId, Subject};
+use lease::{ConnectionId, FileKey, NoticeNumber, OpenId, Sequence, SessionId, Subject};
 
 use super::{Asker, RENEWALS_PENDING_MAX, Session};
 use crate::free::Uses;
@@ -13,9 +13,9 @@ use crate::proto::v1::intent_request::Command as IntentWire;
 use crate::proto::v1::request::Command as Wire;
 
 impl Session {
-    /// Says that this server knows what free use is, as soon as the cluster does.
-    pub(super) fn accept_use(&mut self, rule_level: u32) {
-        if rule_level >= FREE_USE_SINCE && self.alive_until.is_some() && !self.uses_freely {
+    /// Says that this server knows what free use is, once its life has begun.
+    pub(super) fn accept_use(&mut self) {
+        if self.alive_until.is_some() && !self.uses_freely {
             self.uses_freely = true;
             self.ask(Wire::AcceptFreeUse(pb::AcceptFreeUse {}), Asker::Nobody);
         }

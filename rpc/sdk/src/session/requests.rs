@@ -4,20 +4,11 @@ use std::time::Instant;
 
 use super::{OPENS_PENDING_MAX, Session, deliveries};
 use crate::CallError;
-use crate::outgoing::{Outgoing, StreamKind};
+use crate::outgoing::Outgoing;
 use crate::pending::{Asker, REQUEST_MAX};
 use crate::proto::v1 as pb;
 use crate::proto::v1::request::Command as Wire;
 use crate::reply::Reply;
-
-/// Newer requests need newer kinds of stream.
-#[derive(Debug, Default)]
-pub(super) struct StreamKinds {
-    /// The kind that the server's requests so far have needed.
-    pub(super) needed: StreamKind,
-    /// The kind of the stream to its node.
-    pub(super) attached: StreamKind,
-}
 
 impl Session {
     pub(super) fn take_request(&mut self, sequence: u64, command: Outgoing, asker: Asker) {
@@ -49,13 +40,7 @@ impl Session {
                     self.outlet.deleted(&file);
                 }
             }
-            Outgoing::Command(_) => {}
-            Outgoing::Intent(_) | Outgoing::Action(_) => {
-                let (kind, StreamKinds { needed, attached }) = (command.stream_kind(), &mut self.stream_kinds);
-                if std::mem::replace(needed, kind.max(*needed)) < kind && *attached < kind {
-                    self.search("reattaching with a stream that carries newer requests", true);
-                }
-            }
+            Outgoing::Command(_) | Outgoing::Intent(_) | Outgoing::Action(_) => {}
         }
     }
 }

@@ -10,9 +10,7 @@ use lease::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::{
-    Asker, Attached, CallError, Ends, Fence, Order, ServerOptions, Session, SharedCustodian, StreamKind, Trouble, Up, Wire, pb,
-};
+use super::{Asker, Attached, CallError, Ends, Fence, Order, ServerOptions, Session, SharedCustodian, Trouble, Up, Wire, pb};
 use crate::convert::reply_to;
 use crate::outgoing::Outgoing;
 use crate::proto::v1::action_request::Command as ActionWire;
@@ -33,7 +31,7 @@ fn session() -> Session {
 
 fn attach(session: &mut Session) {
     let (attached, inbound) = (Attached { node: NodeId::new(2), address: String::new() }, futures::stream::pending().boxed());
-    session.on_up(Up { outbound: mpsc::channel(1).0, kind: StreamKind::Commands, inbound, attached });
+    session.on_up(Up { outbound: mpsc::channel(1).0, inbound, attached });
 }
 
 fn reply(sequence: u64, outcome: &Result<Outcome, Rejection>) -> pb::Delivery {

@@ -1,6 +1,6 @@
 //! The calls by which addresses and clients go from one node to another.
 
-use lease::{Command, FAILOVER_SINCE, NoticeNumber, Request, RequestId, Sequence};
+use lease::{Command, NoticeNumber, Request, RequestId, Sequence};
 use raft::{Consistency, Coordinator};
 use tonic::Status;
 
@@ -9,6 +9,7 @@ use super::operator::{entered, read};
 use crate::convert::{self, BadField};
 use crate::events::{EventKind, Events};
 use crate::proto::v1 as pb;
+use crate::readiness::require_serving_level;
 use crate::server::{ServeOptions, access};
 use crate::status as table;
 
@@ -55,9 +56,8 @@ pub(super) async fn note_death(coordinator: &Coordinator, events: &Events, reque
     }
     let (server, incarnation) = (convert::server_id(request.server)?, convert::incarnation(request.incarnation)?);
     let removed = convert::ip_addresses("removed", &request.removed)?;
-    if coordinator.progress().borrow().rule_level < FAILOVER_SINCE {
-        return Err(Status::failed_precondition(format!("the cluster does not follow rule level {FAILOVER_SINCE} yet")));
-    }
+    // An older member may not be able to read the command. The server's life then runs out.
+    require_serving_level(coordinator)?;
     let request = Request {
         id: RequestId { server, incarnation, sequence: DEATH },
         floor: Sequence::new(0),

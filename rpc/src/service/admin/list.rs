@@ -9,6 +9,7 @@ use tonic::Status;
 use crate::convert::{self, BadField};
 use crate::limits::{PAGE_SCAN_MAX, PAGE_SIZE_DEFAULT, PAGE_SIZE_MAX};
 use crate::proto::v1 as pb;
+use crate::readiness::require_serving_level;
 use crate::service::leases::applied_index;
 use crate::status as table;
 
@@ -23,8 +24,9 @@ pub(super) async fn list(coordinator: &Coordinator, request: &pb::ListLeasesRequ
     let filter = Filter::from_wire(request)?;
     let after = after_from(&request.page_token)?;
     let size = page_size(request.page_size)?;
-    if let Some(age) = filter.older_than {
-        can_tell(coordinator, age, consistency(request.stale)).await?;
+    if filter.older_than.is_some() {
+        // The first rule level does not record since when a lease is held.
+        require_serving_level(coordinator)?;
     }
     // With a client in the filter, its leases lie together.
     let from = after.or_else(|| filter.client.map(|client| (client, LeaseKey::default())));
@@ -46,22 +48,6 @@ pub(super) async fn list(coordinator: &Coordinator, request: &pb::ListLeasesRequ
     let (leases, next, log_time_ms) = listed.map_err(|why| table::unavailable(&why))?;
     let next_page_token = next.map(|(client, key)| format!("{client}{key}")).unwrap_or_default();
     Ok(pb::ListLeasesResponse { leases, next_page_token, applied_index: applied_index(coordinator), log_time_ms })
-}
-
-/// Refuses to say which leases are older if nobody has noted since when they are held. In a cluster that is younger itself none is, and that can be said.
-async fn can_tell(coordinator: &Coordinator, age: Duration, consistency: Consistency) -> Result<(), Status> {
-    if coordinator.progress().borrow().rule_level >= 2 {
-        return Ok(());
-    }
-    let read = coordinator.read(consistency, |state| (state.rule_level(), state.now())).await;
-    let (level, now) = read.map_err(|why| table::unavailable(&why))?;
-    if level >= 2 || now <= LogTime::ZERO.after(age) {
-        return Ok(());
-    }
-    Err(Status::failed_precondition(
-        "lease ages are recorded only from the second level of the lease rules on, and this cluster follows the first: it goes on to the second \
-         within seconds when all members are up and know it (tenure upgrade check)",
-    ))
 }
 
 /// One lease.

@@ -1,6 +1,6 @@
 //! What operators do to clients and their leases.
 
-use lease::{Caching, NFS_EVICTION_SINCE};
+use lease::Caching;
 use raft::{Consistency, Coordinator, Unavailable};
 use tonic::{Code, Status};
 
@@ -9,6 +9,7 @@ use super::{clients, list};
 use crate::convert::{self, BadField};
 use crate::events::Events;
 use crate::proto::v1 as pb;
+use crate::readiness::require_serving_level;
 use crate::status as table;
 
 /// Whether it is certain that nothing was entered.
@@ -64,13 +65,8 @@ pub(super) async fn evict(
     let asked = AuditedCommand::new(events, reason)?;
     let had = read(coordinator, Consistency::Linearizable, move |state| state.client_info(client)).await?;
     let had = had.ok_or_else(|| Status::new(Code::NotFound, format!("no client {client} is known")))?;
-    let level = coordinator.progress().borrow().rule_level;
-    if level < NFS_EVICTION_SINCE && had.sessions + had.opens == 0 && had.locks + had.parked > 0 {
-        return Err(Status::failed_precondition(format!(
-            "client {client} has only NFS locks, and evicting it needs rule level {NFS_EVICTION_SINCE}, but the cluster follows level {level}: \
-             upgrade every node, and remove rule_level from their configurations"
-        )));
-    }
+    // Older rules would leave the client its NFS locks.
+    require_serving_level(coordinator)?;
     let outcome = coordinator.evict(client).await;
     let locks = if had.locks > 0 { format!(", locks {}", had.locks) } else { String::new() };
     let what = format!("evict client {client} (sessions {}, opens {}{locks})", had.sessions, had.opens);

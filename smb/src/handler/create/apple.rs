@@ -8,11 +8,8 @@ use crate::wire::apple::{AppleCapabilities, ServerQuery};
 /// Finder chooses the server's icon by this name, and has a plain one for a name that it does not know.
 const MODEL: &str = "TenureFS";
 
-/// Turns Apple's extensions on for the session. None until every node of the cluster has them.
-pub(super) async fn answer(context: &Context, share: &Share, query: ServerQuery) -> Option<Vec<u8>> {
-    if !context.life.service.serves_macs().await {
-        return None;
-    }
+/// Turns Apple's extensions on for the session.
+pub(super) fn answer(context: &Context, share: &Share, query: ServerQuery) -> Option<Vec<u8>> {
     let (config, listings) = (share.config(), AppleCapabilities::DIRECTORY_ATTRIBUTES | AppleCapabilities::DIRECTORY_ATTRIBUTES_V2);
     let mut capabilities = query.capabilities & listings | AppleCapabilities::COPY_FILE | AppleCapabilities::UNIX;
     capabilities

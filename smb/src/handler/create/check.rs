@@ -102,7 +102,7 @@ fn is_of_linux(context: &Context, request: &CreateRequest<'_>) -> bool {
     let contexts = &request.contexts;
     let wants_durable = contexts.durable || contexts.durable_v2.is_some();
     let has_its_contexts = wants_durable && contexts.on_disk_id && contexts.maximal_access.is_none();
-    context.connection.has_negotiated_posix() || has_its_contexts && context.life.service.strands_opens()
+    context.connection.has_negotiated_posix() || has_its_contexts
 }
 
 pub(super) fn desired_access(request: &CreateRequest<'_>) -> Result<AccessMask, NtStatus> {

@@ -191,11 +191,7 @@ async fn make_special(
     wanted: Wanted,
     file: SpecialFile,
 ) -> Result<files::Result<Created>, NtStatus> {
-    let is_repeat = if context.has_request_keys() {
-        context.begin_special(share, &wanted.path, &file).await?
-    } else {
-        context.may_be_repeat() && share.may_have_made_special(&mut context.caller()?, &wanted).await.map_err(status)?
-    };
+    let is_repeat = context.has_request_keys() && context.begin_special(share, &wanted.path, &file).await?;
     let caller = &mut context.caller()?;
     if is_repeat && let Some(made) = share.open_special_as_repeat(caller, wanted.clone(), file.clone()).await.transpose() {
         return Ok(made);

@@ -45,11 +45,7 @@ pub(super) async fn wanted_by_old_guid(context: &Context, request: &CreateReques
     let Some(durable) = request.contexts.durable_v2.filter(|_| context.connection.is_3x()) else { return Ok(None) };
     // Linux gives each request a new CreateGuid. The table itself answers the replays of Windows.
     let is_replay = context.header.flags.contains(HeaderFlags::REPLAY) && !context.is_mac();
-    if is_replay
-        || context.connection.has_negotiated_posix()
-        || request.disposition != Some(CreateDisposition::Open)
-        || !service.strands_opens()
-    {
+    if is_replay || context.connection.has_negotiated_posix() || request.disposition != Some(CreateDisposition::Open) {
         return Ok(None);
     }
     let kept = service.kept_open_named(context.session()?.id, durable.create_guid).await.map_err(status)?;

@@ -12,7 +12,7 @@ pub(super) async fn answer(context: &Context, request: &IoctlRequest<'_>) -> Res
         return Err(NtStatus::NOT_SUPPORTED);
     }
     let config = &context.life.config;
-    let offers = context.life.pool.offers((config.listen.ip(), context.connection.local), config.near.as_ref()).await;
+    let offers = context.life.pool.offers((config.listen.ip(), context.connection.local), context.life.service.near()).await;
     // Linux logs an empty list as malformed.
     if offers.is_empty() {
         return Err(NtStatus::NOT_SUPPORTED);

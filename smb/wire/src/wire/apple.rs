@@ -38,7 +38,6 @@ flags! {
 
 /// A client's question about the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ServerQuery {
     parts: u64,
     /// The client's own capabilities.

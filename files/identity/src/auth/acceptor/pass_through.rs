@@ -42,7 +42,6 @@ enum Claim {
 
 impl Acceptor {
     /// Takes a [`step`](Self::step) that may ask a domain controller, and logs the cause if the client is refused.
-    #[doc(hidden)]
     pub async fn advance(&mut self, client: &str, token: &[u8], users: &Users) -> Result<Step, NtStatus> {
         let (mut status, mut step) = (NtStatus::LOGON_FAILURE, Ok(Step::Continue { token: Vec::new() }));
         match self.gather(token) {

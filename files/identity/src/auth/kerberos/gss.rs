@@ -65,7 +65,6 @@ impl Usages {
 
 impl Domain {
     /// Checks the first token of a context. The leader gives a new user Unix ids meanwhile.
-    #[doc(hidden)]
     pub async fn accept_gss(&self, token: &[u8]) -> Result<GssLogon, TicketRefused> {
         let mut ticket = self.accept(token).map_err(TicketRefused)?;
         self.add_host_ids(&mut ticket).await.map_err(|error| TicketRefused(KerberosError::NameService(error)))?;

@@ -65,7 +65,6 @@ pub(super) fn read(pac: &[u8], key: &Key, principal: &str) -> Option<Member> {
 }
 
 /// Reads NETLOGON_VALIDATION_SAM_INFO4 (MS-NRPC 2.2.1.4.13). A user whom the controller has taken for its guest has proved nothing.
-#[doc(hidden)]
 pub fn verdict_in(info: &mut Reader<'_>) -> Option<pb::LogonVerdict> {
     const LOGON_GUEST: u32 = 1;
     let (Member { sid, domain, name, groups, .. }, flags, key) = logon_info(info, false)?;

@@ -37,7 +37,6 @@ pub trait Directory: fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
 
 /// A user who can log on with a password.
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct DirectoryUser {
     /// The name as it is written.
     pub name: String,

@@ -35,7 +35,6 @@ impl Handle {
     ///
     /// # Errors
     /// [`Error::AccessDenied`] if the file system has such quotas, and the node cannot read them.
-    #[doc(hidden)]
     pub fn owner_quotas(&self, uid: u32, gid: u32) -> Result<Vec<Quota>> {
         self.quotas_of([Owner::User(uid), Owner::Group(gid)])
     }

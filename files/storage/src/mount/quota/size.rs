@@ -22,7 +22,6 @@ fn lower_quota(size: Option<u64>, of_others: u64) -> u64 {
 
 impl Handle {
     /// This folder's quotas, with the one that a node set earlier replaced by `bytes`.
-    #[doc(hidden)]
     pub fn quotas_with_size(&self, bytes: Option<u64>) -> Result<Vec<Quota>> {
         let mut limited = self.limited_folders()?;
         if let Some(nearest) = limited.first_mut()
@@ -36,7 +35,6 @@ impl Handle {
     }
 
     /// Limits this folder to a size, or lifts that limit. A lower quota of Ceph's administrator stays. It does nothing outside CephFS.
-    #[doc(hidden)]
     pub fn limit_size(&self, bytes: Option<u64>) -> Result<()> {
         if !self.volume.is_on_ceph()? || self.volume.is_read_only() {
             return Ok(());

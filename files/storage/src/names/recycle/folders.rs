@@ -61,7 +61,6 @@ impl Handle {
 
     /// True if this is a folder that a node has made in a bin. `above` has the permissions of the
     /// folders above it.
-    #[doc(hidden)]
     pub fn is_copy_in_bin(&self, above: &[Vec<u8>]) -> Result<bool> {
         let levels_up = || above.iter().rev().position(|folder| self.volume.bin_owner(folder).is_some());
         let Some(between) = (self.kind() == Kind::Directory).then(levels_up).flatten() else { return Ok(false) };

@@ -51,7 +51,7 @@ fn of_service(node: &str, pb::ShareStatus { name, served, problems, file_system,
     let of_problem = |problem: &String| {
         let found = format!("'{name}': {problem}");
         let troubles =
-            [(ENDANGERS_DATA, Trouble::BadMount), (smb::Shares::TURNED_READ_ONLY, Trouble::BadMount), (HANGS, Trouble::Hangs)];
+            [(ENDANGERS_DATA, Trouble::BadMount), (files::Shares::TURNED_READ_ONLY, Trouble::BadMount), (HANGS, Trouble::Hangs)];
         match troubles.into_iter().find(|(start, _)| problem.starts_with(start)) {
             Some((_, trouble)) => finding(Verdict::Bad, found)
                 .with_notice(format!("{node} serves share '{name}', but {problem}"))

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use identity::domain::Keytab;
 use lease::Catalog;
 use parking_lot::Mutex;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::AccountState;
-use smb::domain::Keytab;
 use tenure_catalog::account;
 use tenure_domain::{Failure, Wanted, may_lag};
 use tokio::sync::{Notify, watch};
@@ -54,9 +54,9 @@ impl Health {
     fn note(&self, found: Found) {
         let before = self.last.borrow().as_ref().map(|(_, before)| before.clone()).unwrap_or_default();
         if found.state != before.state && !found.problem.is_empty() {
-            tracing::warn!(target: "tenure::serve::catalog::domain::health", "{}", found.problem);
+            tracing::warn!("{}", found.problem);
         } else if found.state == AccountState::Accepted && !before.problem.is_empty() {
-            tracing::info!(target: "tenure::serve::catalog::domain::health", controller = found.controller, "a domain controller accepts the computer account again");
+            tracing::info!(controller = found.controller, "a domain controller accepts the computer account again");
         }
         self.last.send_replace(Some((Instant::now(), found)));
     }

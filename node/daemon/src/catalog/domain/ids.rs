@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
+use identity::Sid;
+use identity::domain::idmap::IdMap;
+use identity::domain::{Query, SidType};
+use identity::unix::UnixId;
 use lease::Catalog;
 use parking_lot::Mutex;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::ask_leader_request::Request;
 use rpc::proto::v1::ask_leader_response::Response;
-use smb::Sid;
-use smb::domain::idmap::IdMap;
-use smb::domain::{Query, SidType};
-use smb::unix::UnixId;
 use tenure_catalog::{Draft, HostIds, Kind, id_map, quoted};
 use tenure_domain::ids_in_directory;
 use tokio::sync::Semaphore;
@@ -68,7 +68,7 @@ impl Ids {
         }
         let map = tokio::task::block_in_place(|| id_map(catalog)).map_or_else(
             |why| {
-                tracing::error!(target: "tenure::serve::catalog::domain::ids", why, "cannot use the id map of the catalog; the previous one stays in use");
+                tracing::error!(why, "cannot use the id map of the catalog; the previous one stays in use");
                 map
             },
             Arc::new,
@@ -190,7 +190,7 @@ impl CatalogNode {
                 let copied = self
                     .copy_ids(&[])
                     .await
-                    .inspect_err(|status| tracing::warn!(target: "tenure::serve::catalog::domain::ids", "{}; the last ones stay in use", status.message()));
+                    .inspect_err(|status| tracing::warn!("{}; the last ones stay in use", status.message()));
                 next = Instant::now() + if copied.is_ok() { COPY_EVERY } else { COPY_EVERY / 5 };
             }
         }

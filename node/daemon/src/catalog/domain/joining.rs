@@ -4,10 +4,9 @@
 
 use std::time::Duration;
 
-use lease::MEMBERSHIP_SINCE;
+use identity::domain::{Account, now};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::JoinStep;
-use smb::domain::{Account, now};
 use tenure_catalog::{Draft, Kind, Record, account, account_in, staged_account};
 use tenure_domain::{Failure, Wanted, complete_as_computer, computer_name, is_host_name};
 use tonic::Status;
@@ -30,7 +29,7 @@ fn account_of(record: Option<pb::CatalogRecord>) -> Result<Account, Status> {
             && computer_name(&account.name).as_ref() == Ok(&account.name)
             && account.domain.chars().count() <= 15
             && account.current.nt_hash().is_some()
-            && smb::domain::Keytab::read(account.keytab(None)).is_ok()
+            && identity::domain::Keytab::read(account.keytab(None)).is_ok()
     };
     let account = record.and_then(|record| account_in(&Record::of_message(Kind::Computer, record))).filter(is_sound);
     account.ok_or_else(|| {
@@ -41,7 +40,7 @@ fn account_of(record: Option<pb::CatalogRecord>) -> Result<Account, Status> {
 impl CatalogNode {
     pub(super) async fn take_join_step(&self, request: pb::JoinDomainRequest) -> Result<pb::JoinDomainResponse, Status> {
         let (step, new) = (request.step(), account_of(request.account)?);
-        self.require_level("a computer account", MEMBERSHIP_SINCE).await?;
+        self.require_rule_level().await?;
         self.require_privacy().await?;
         let _alone = self.member.changing.lock().await;
         let catalog = self.newest().await?;
@@ -85,19 +84,19 @@ impl CatalogNode {
             Err(failure) => return Ok(Err(failure)),
         };
         let (account, host) = (Account { controller, changed: now(), ..new.clone() }, aside(host_ids).await?);
-        let of_file = self.front.as_ref().and_then(|front| front.domain.as_ref()).map(smb::domain::Domain::config);
+        let of_file = self.front.as_ref().and_then(|front| front.domain.as_ref()).map(identity::domain::Domain::config);
         let prepare = |mut draft: Draft| async {
             let keys = self.credentials(draft.base()).map(|(keys, _)| keys);
             draft.check_join(&account, keys.as_deref())?;
             draft.join(account.clone(), (keys.as_deref(), of_file), with_ids);
             if let Err(why) = draft.assign_slots(account.sid.with(DOMAIN_USERS).as_slice(), &host) {
-                tracing::warn!(target: "tenure::serve::catalog::domain::joining", %why, "the users of the domain get no uids");
+                tracing::warn!(%why, "the users of the domain get no uids");
             }
             Ok((draft, ()))
         };
         let (catalog, _) = self.transact(rand::random(), prepare).await?;
         self.member.health.note_accepted(&account.controller);
-        tracing::info!(target: "tenure::serve::catalog::domain::joining", realm = account.realm, account = account.name, "the cluster has joined its domain");
+        tracing::info!(realm = account.realm, account = account.name, "the cluster has joined its domain");
         Ok(Ok(catalog))
     }
 
@@ -127,7 +126,7 @@ impl CatalogNode {
         let maker = Wanted { named: vec![account.controller.clone()], ..wanted(catalog, account) };
         let completed = async { complete_as_computer(&self.member.netlogon.locator.controller(&maker).await?, account).await };
         if let Err(why) = completed.await {
-            tracing::warn!(target: "tenure::serve::catalog::domain::joining", why, "the computer account may lack attributes that Kerberos needs; run tenure domain check");
+            tracing::warn!(why, "the computer account may lack attributes that Kerberos needs; run tenure domain check");
         }
     }
 }

@@ -24,7 +24,11 @@ impl CatalogNode {
         let membership = self.domain_in_use().map(|domain| domain.membership());
         let domain = membership.and_then(|membership| self.member.turns.foreign_domain(membership.account.as_ref()?, &logon));
         let answer = async {
-            let turn = self.member.turns.take_in_network(client.map(smb::host), client.map(smb::network), domain).await;
+            let turn = self
+                .member
+                .turns
+                .take_in_network(client.map(files::budget::host), client.map(files::budget::network), domain)
+                .await;
             let node = Arc::clone(self);
             // The turn lasts until the verdict, or a client could get more turns by hanging up.
             rpc::for_caller(Box::pin(async move {

@@ -8,9 +8,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use identity::domain::{Account, NewPassword, now};
 use lease::Catalog;
 use rpc::proto::v1 as pb;
-use smb::domain::{Account, NewPassword, now};
 use tenure_catalog::{Draft, account, account_record, password_every};
 use tenure_domain::Wanted;
 use tokio::time::{Instant, sleep};
@@ -48,7 +48,6 @@ impl CatalogNode {
                     Ok(wait) => (pause, next) = (RETRY_PAUSE.0, Instant::now() + wait),
                     Err(status) => {
                         tracing::warn!(
-                            target: "tenure::serve::catalog::domain::password",
                             why = status.message(),
                             "cannot change the password of the computer account; the leader tries again"
                         );
@@ -105,7 +104,7 @@ impl CatalogNode {
             }
         };
         let version = self.update_account(begin).await?.version();
-        tracing::info!(target: "tenure::serve::catalog::domain::password", "a new password of the computer account is pending");
+        tracing::info!("a new password of the computer account is pending");
         let (_, lagging) = self.await_members(pb::AwaitCatalogRequest { version, shares: Vec::new() }).await;
         if !lagging.is_empty() {
             return Err(failed(format!(
@@ -137,7 +136,7 @@ impl CatalogNode {
             }
         };
         let version = self.update_account(finish).await?.version();
-        tracing::info!(target: "tenure::serve::catalog::domain::password", controller, "the computer account has a new password");
+        tracing::info!(controller, "the computer account has a new password");
         self.member.health.note_accepted(&controller);
         // The nodes accept its tickets already. Now they also use it themselves, to look names up.
         self.await_members(pb::AwaitCatalogRequest { version, shares: Vec::new() }).await;

@@ -37,7 +37,7 @@ impl DomainService for Service {
             JoinStep::Abort => "give up a join of",
         };
         let step = |node: Arc<CatalogNode>| async move {
-            node.require_level("a computer account", lease::MEMBERSHIP_SINCE).await?;
+            node.require_rule_level().await?;
             node.require_privacy().await?;
             if let Answered::Join(answer) = node.ask_leader(Asked::Join(request)).await? { Ok(answer) } else { Err(unexpected()) }
         };

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
+use identity::domain::TRANSLATED_MAX;
 use rpc::proto::v1 as pb;
-use smb::domain::TRANSLATED_MAX;
 use tenure_catalog::account;
 use tenure_domain::Failure;
 use tonic::Status;
@@ -16,9 +16,6 @@ const NAME_BYTES_MAX: usize = 1024;
 impl CatalogNode {
     /// Has the leader look up names and SIDs. Each gets one entry.
     pub(super) async fn ask_for_accounts(self: &Arc<Self>, accounts: Vec<String>) -> Result<Vec<pb::TranslatedAccount>, Status> {
-        // An older leader refuses the call as if this node's certificate lacked a role.
-        let is_upgrading = self.coordinator.progress().borrow().rule_level < lease::RULE_LEVEL;
-        let advice = if is_upgrading { "; the leader may need an upgrade" } else { "" };
         let (accounts, others) = (&accounts, &self.others.clone().within(WORK_WITHIN));
         self.at_leader(|address| async move {
             let Some(address) = address else { return self.translate_accounts(accounts.clone()).await };
@@ -26,7 +23,6 @@ impl CatalogNode {
             self.unless_deposed(async { Ok(asked.await.map_err(status_of)?.accounts) }).await
         })
         .await
-        .map_err(|status| Status::new(status.code(), format!("{}{advice}", status.message())))
     }
 
     /// Carries out `TranslateAccounts`.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use rustix::fs::{Access, Mode, OFlags};
 use rustix::io::Errno;
-use smb::files::MountTable;
+use storage::MountTable;
 use tenure_catalog::{Kind, Record, folder_of};
 
 use crate::catalog::CatalogNode;
@@ -45,7 +45,7 @@ impl CatalogNode {
         let roots = &self.config.share_roots;
         let is_allowed = |path: &&Path| roots.iter().any(|root| path.starts_with(root));
         let table = MountTable::read().unwrap_or_else(|error| {
-            tracing::warn!(target: "tenure::serve::catalog::new_share", %error, "cannot read the list of mounts");
+            tracing::warn!(%error, "cannot read the list of mounts");
             MountTable::default()
         });
         let mounts: BTreeSet<PathBuf> = table.points().filter(is_allowed).map(Path::to_owned).collect();
@@ -146,7 +146,7 @@ impl NewFolder {
     pub(super) async fn remove(self) {
         let path = self.path.clone();
         if let Err(why) = on_own_thread(move || fs::remove_dir(path).map_err(|error| error.to_string())).await {
-            tracing::warn!(target: "tenure::serve::catalog::new_share", folder = %self.path.display(), why, "the folder of a refused share stays");
+            tracing::warn!(folder = %self.path.display(), why, "the folder of a refused share stays");
         }
     }
 }

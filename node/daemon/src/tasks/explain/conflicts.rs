@@ -1,10 +1,10 @@
 //! Finds the opens and locks of other clients that block a user who has the permissions.
 
+use identity::Accounts;
+use identity::domain::{Query, look_up};
 use lease::{Access, FileId, FileInfo, FileKey, LeaseInfo, LockInfo, LockOwner, OpenInfo, OplockLevel, Share};
 use raft::Consistency;
 use rpc::proto::v1 as pb;
-use smb::Accounts;
-use smb::domain::{Query, look_up};
 use tonic::Status;
 
 use crate::catalog::CatalogNode;

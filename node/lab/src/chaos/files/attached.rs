@@ -48,8 +48,7 @@ pub(super) fn cluster(chaos: &Chaos) -> Result<Cluster, Failure> {
         nfs: at(NFS_PORT),
         pool: at(smb[0].port()),
         smb,
-        users: Users { owner: owner.clone(), stranger: stranger.clone(), nt_hash: smb::auth::nt_hash(&password) },
-        old_rule_level: chaos.old_rule_level,
+        users: Users { owner: owner.clone(), stranger: stranger.clone(), nt_hash: identity::auth::nt_hash(&password) },
         has_late_mounts: false,
         loses_caches: chaos.flush,
     })
@@ -58,7 +57,7 @@ pub(super) fn cluster(chaos: &Chaos) -> Result<Cluster, Failure> {
 pub(super) async fn play(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> Result<Recorded, Failure> {
     let (cluster, happenings, seed) =
         (cluster(chaos)?, Happenings::begin(), chaos.seed.unwrap_or_else(|| rand::random_range(0..1_000_000)));
-    happenings.now(Happened::Run { seed, attached: true, old_rule_level: cluster.old_rule_level });
+    happenings.now(Happened::Run { seed, attached: true, old_rule_level: chaos.old_rule_level });
     for node in (1..).take(cluster.smb.len()) {
         happenings.now(Happened::Node { node, condition: Condition::Up });
     }

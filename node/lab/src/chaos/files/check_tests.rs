@@ -75,8 +75,8 @@ fn failed(rule: Rule, at: u64) -> Event {
 }
 
 /// A run with faults of the first node. Each has its kind, its beginning and its end.
-fn run(attached: bool, old_rule_level: Option<u32>, faults: &[(&str, u64, u64)]) -> Vec<Happening> {
-    let mut all = vec![Happening { at: second(0), what: Happened::Run { seed: 1, attached, old_rule_level } }];
+fn run(attached: bool, faults: &[(&str, u64, u64)]) -> Vec<Happening> {
+    let mut all = vec![Happening { at: second(0), what: Happened::Run { seed: 1, attached, old_rule_level: None } }];
     for (fault, (kind, begun, ended)) in faults.iter().enumerate() {
         let what = Happened::Fault { fault, name: format!("{kind} n1"), what: String::new(), nodes: vec![1] };
         all.extend([Happening { at: second(*begun), what }, Happening { at: second(*ended), what: Happened::Over { fault } }]);
@@ -140,7 +140,7 @@ fn each_rule_rejects_a_wrong_history() {
     ];
     assert!(RULES.iter().all(|(rule, ..)| wrong.iter().any(|(tried, _)| tried == rule)));
     for (rule, events) in wrong {
-        assert_eq!(broken(events.clone(), &run(true, None, &[])), [rule], "{events:#?}");
+        assert_eq!(broken(events.clone(), &run(true, &[])), [rule], "{events:#?}");
     }
 }
 
@@ -162,7 +162,7 @@ fn overlaps_and_unknown_outcomes_allow_either_result() {
         vec![answered("FILE_NOT_AVAILABLE"), answered("DELAY")],
     ];
     for events in right {
-        assert_eq!(broken(events.clone(), &run(true, None, &[])), [], "{events:#?}");
+        assert_eq!(broken(events.clone(), &run(true, &[])), [], "{events:#?}");
     }
 }
 
@@ -180,22 +180,15 @@ fn a_rule_counts_only_the_cases_that_could_have_broken_it() {
 }
 
 #[test]
-fn an_early_share_may_lose_a_young_handle_only_under_older_rules() {
-    let early = |event| Event { share: Some(ShareKind::Early), ..event };
-    assert_eq!(broken(vec![early(lost_handle(10, false, false))], &run(false, None, &[("kill", 10, 12)])), [Rule::LostHandle]);
-    let killed = run(false, Some(18), &[("kill", 10, 12)]);
-    let circumstances = Circumstances::of(&killed, WAIT_MAX);
-    let allowed = check(&[early(lost_handle(10, false, false))], &circumstances);
-    assert_eq!((allowed.findings, allowed.scores.iter().map(|score| score.excused).sum()), (Vec::new(), 1_u64));
-    let wrong = vec![early(lost_handle(5, false, false)), early(lost_handle(10, true, false)), lost_handle(10, false, false)];
-    assert_eq!(broken(wrong, &killed), [Rule::LostHandle; 3]);
-    assert_eq!(broken(vec![early(lost_handle(10, false, false))], &run(true, Some(18), &[("stop", 10, 12)])), [Rule::LostHandle]);
+fn an_early_share_may_not_lose_a_young_handle() {
+    let lost = Event { share: Some(ShareKind::Early), ..lost_handle(10, false, false) };
+    assert_eq!(broken(vec![lost], &run(false, &[("kill", 10, 12)])), [Rule::LostHandle]);
 }
 
 #[test]
 fn a_wait_counts_except_during_a_fault_of_the_clients_own_node_or_of_all_nodes() {
     let seconds = |node, attached, faults: &[_]| {
-        Circumstances::of(&run(attached, None, faults), WAIT_MAX).unexcused_wait(&event(node, 10, 40, What::Waited)).as_secs()
+        Circumstances::of(&run(attached, faults), WAIT_MAX).unexcused_wait(&event(node, 10, 40, What::Waited)).as_secs()
     };
     let cable = [("cable", 5, 30)];
     assert_eq!([0, 1, 2].map(|node| seconds(node, true, &cable)), [30, 10, 30]);
@@ -206,29 +199,27 @@ fn a_wait_counts_except_during_a_fault_of_the_clients_own_node_or_of_all_nodes()
 #[test]
 fn a_write_that_was_read_may_be_lost_only_if_a_fence_has_kept_it_from_being_answered() {
     let history = |outcome| vec![wrote(1, 1, 2, 1, Done), wrote(1, 3, 9, 2, outcome), read(4, 5, 2), read(20, 21, 1)];
-    assert_eq!(broken(history(Unknown), &run(true, None, &[("cable", 6, 8)])), []);
+    assert_eq!(broken(history(Unknown), &run(true, &[("cable", 6, 8)])), []);
     for (outcome, fault) in [(Done, ("cable", 6, 8)), (Unknown, ("kill", 6, 8)), (Unknown, ("cable", 12, 14))] {
-        assert_eq!(broken(history(outcome), &run(true, None, &[fault])), [Rule::StaleRead], "{fault:?}");
+        assert_eq!(broken(history(outcome), &run(true, &[fault])), [Rule::StaleRead], "{fault:?}");
     }
 }
 
 #[test]
 fn a_full_disk_may_refuse_a_write() {
-    assert_eq!(broken(vec![answered("DISK_FULL"), answered("IO")], &run(false, None, &[("full", 0, 5)])), [Rule::UnexpectedError]);
+    assert_eq!(broken(vec![answered("DISK_FULL"), answered("IO")], &run(false, &[("full", 0, 5)])), [Rule::UnexpectedError]);
 }
 
 #[test]
 fn only_a_node_that_is_cut_off_may_fail_a_close() {
     let close = || vec![answered_to("CLOSE", "UNEXPECTED_IO_ERROR")];
-    assert_eq!(broken(close(), &run(true, None, &[("cable", 0, 1)])), []);
-    assert_eq!(broken(vec![answered("IO")], &run(true, None, &[("cable", 0, 1)])), [Rule::UnexpectedError]);
-    for happenings in
-        [run(true, None, &[("kill", 0, 1)]), run(true, None, &[("kill-all", 0, 1)]), run(false, None, &[("pause", 0, 1)])]
-    {
+    assert_eq!(broken(close(), &run(true, &[("cable", 0, 1)])), []);
+    assert_eq!(broken(vec![answered("IO")], &run(true, &[("cable", 0, 1)])), [Rule::UnexpectedError]);
+    for happenings in [run(true, &[("kill", 0, 1)]), run(true, &[("kill-all", 0, 1)]), run(false, &[("pause", 0, 1)])] {
         assert_eq!(broken(close(), &happenings), [Rule::UnexpectedError]);
     }
     let elsewhere = vec![Event { node: 2, ..answered_to("CLOSE", "UNEXPECTED_IO_ERROR") }];
-    assert_eq!(broken(elsewhere, &run(true, None, &[("cable", 0, 1)])), [Rule::UnexpectedError]);
+    assert_eq!(broken(elsewhere, &run(true, &[("cable", 0, 1)])), [Rule::UnexpectedError]);
 }
 
 #[test]
@@ -239,64 +230,28 @@ fn a_durable_handle_may_fail_only_if_it_was_open_while_a_node_could_be_fenced() 
     };
     let copy = |opened| vec![request(opened, "CREATE", "SUCCESS"), request(50, "FLUSH", "UNEXPECTED_IO_ERROR")];
     for kind in ["cable", "kill-all"] {
-        assert_eq!(broken(copy(1), &run(true, None, &[(kind, 2, 3)])), []);
+        assert_eq!(broken(copy(1), &run(true, &[(kind, 2, 3)])), []);
     }
     for (opened, fault) in [(20, ("cable", 2, 3)), (1, ("cable", 60, 61)), (1, ("osd-away", 2, 3)), (1, ("kill", 2, 3))] {
-        assert_eq!(broken(copy(opened), &run(true, None, &[fault])), [Rule::UnexpectedError], "{fault:?}");
+        assert_eq!(broken(copy(opened), &run(true, &[fault])), [Rule::UnexpectedError], "{fault:?}");
     }
 }
 
 #[test]
 fn only_a_node_that_is_cut_off_may_break_a_writers_own_lease() {
-    let is_broken = |attached, old, faults: &[_]| !broken(vec![failed(Rule::OwnLease, 10)], &run(attached, old, faults)).is_empty();
-    assert!(!is_broken(true, None, &[("pause", 8, 9)]));
-    assert!(["kill", "kill-all", "reset"].iter().all(|kind| is_broken(true, None, &[(kind, 8, 9)])));
-    assert!(!is_broken(true, Some(11), &[("upgrade-older", 8, 9)]));
-    assert!(is_broken(true, Some(18), &[("upgrade-older", 8, 9)]));
-    assert!(is_broken(true, Some(11), &[("upgrade", 8, 9)]));
-    assert!(is_broken(true, None, &[("pause", 1, 2)]));
-    assert!(is_broken(true, None, &[("pause", 6, 7), ("stop", 8, 9)]));
-    assert!(!is_broken(false, None, &[("pause", 6, 7), ("restart", 8, 9)]));
-    assert!(is_broken(false, None, &[("restart", 8, 9)]));
-}
-
-#[test]
-fn changes_of_names_may_race_only_until_the_upgrade_to_transactions() {
-    let upgraded = |old| [run(true, Some(old), &[]), vec![Happening { at: second(5), what: Happened::Upgraded }]].concat();
-    let missing = |at| event(2, at, at, What::Sought { found: false });
-    let races =
-        vec![missing(1), failed(Rule::StreamDeleted, 1), lost_handle(1, true, true), raced(1, None, Done), raced(2, None, Done)];
-    assert_eq!(broken(races.clone(), &upgraded(11)), []);
-    assert_eq!(broken(races, &upgraded(12)).len(), 4);
-    let refused = vec![answered_to("reconnect", "INVALID_PARAMETER")];
-    assert_eq!((broken(refused.clone(), &upgraded(11)), broken(refused, &upgraded(12))), (vec![], vec![Rule::UnexpectedError]));
-    let claim = |client| event(client, 1, 2, What::Raced { creates: true, leaves: Some("a".to_owned()), outcome: Done });
-    let others = vec![
-        claim(1),
-        claim(2),
-        wrote(1, 1, 2, 1, Done),
-        wrote(1, 3, 4, 2, Done),
-        read(5, 6, 1),
-        lost_handle(1, true, false),
-        missing(30),
-    ];
-    assert_eq!(broken(others, &upgraded(11)), [Rule::Race, Rule::StaleRead, Rule::LostHandle, Rule::MissingDocument]);
-}
-
-#[test]
-fn smb_and_nfs_may_both_delete_a_file_only_below_level_19() {
-    let upgraded = |old| [run(true, Some(old), &[]), vec![Happening { at: second(5), what: Happened::Upgraded }]].concat();
-    let nfs_removal = |at| Event { client: "nfs-2".to_owned(), ended: second(at), ..raced(2, None, Done) };
-    assert_eq!(broken(vec![raced(1, None, Done), nfs_removal(2)], &upgraded(18)), []);
-    for (new_name, at, old) in [(None, 2, 19), (None, 30, 18), (Some("a"), 2, 18)] {
-        assert_eq!(broken(vec![raced(1, new_name, Done), nfs_removal(at)], &upgraded(old)), [Rule::Race]);
-    }
+    let is_broken = |attached, faults: &[_]| !broken(vec![failed(Rule::OwnLease, 10)], &run(attached, faults)).is_empty();
+    assert!(!is_broken(true, &[("pause", 8, 9)]));
+    assert!(["kill", "kill-all", "reset"].iter().all(|kind| is_broken(true, &[(kind, 8, 9)])));
+    assert!(is_broken(true, &[("pause", 1, 2)]));
+    assert!(is_broken(true, &[("pause", 6, 7), ("stop", 8, 9)]));
+    assert!(!is_broken(false, &[("pause", 6, 7), ("restart", 8, 9)]));
+    assert!(is_broken(false, &[("restart", 8, 9)]));
 }
 
 #[test]
 fn refusals_of_healthy_nodes_are_counted_by_the_latest_fault() {
     let refused = |node, at| Event { node, ended: second(at), ..answered("FILE_NOT_AVAILABLE") };
     let events = [refused(1, 2), refused(2, 2), refused(0, 2), refused(1, 30)];
-    let counts = Circumstances::of(&run(true, None, &[("kill", 1, 3)]), WAIT_MAX).not_available(&events);
+    let counts = Circumstances::of(&run(true, &[("kill", 1, 3)]), WAIT_MAX).not_available(&events);
     assert_eq!(Vec::from_iter(counts), [("kill".to_owned(), 1), ("no fault".to_owned(), 1)]);
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use smb::wire::create::CreateOptions;
+use smb_wire::wire::create::CreateOptions;
 
 use super::actor::{Actor, Answer, Expected, Failed, Route, is_missing, outcome};
 use super::event::What;

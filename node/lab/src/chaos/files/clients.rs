@@ -8,7 +8,7 @@ use clap::ValueEnum as _;
 use futures::FutureExt as _;
 use futures::future::{join_all, try_join_all};
 use rand::seq::SliceRandom as _;
-use smb::wire::create::ShareAccess;
+use smb_wire::wire::create::ShareAccess;
 use tenure_common::exit::Failure;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};

@@ -9,7 +9,7 @@ mod wire;
 
 use std::collections::BTreeMap;
 
-use smb::wire::create::{AccessMask, CreateDisposition};
+use smb_wire::wire::create::{AccessMask, CreateDisposition};
 use tokio::time::timeout;
 
 use self::session::{Registration, Session};
@@ -18,7 +18,6 @@ use super::actor::{Actor, Answer, Backoff, Expected, Failed, Route, is_refused};
 use super::event::What;
 use super::link::Link;
 use super::smb::Opening;
-use super::world::REPEATS_SINCE;
 use crate::chaos::args::ShareKind;
 use crate::history::Moment;
 
@@ -162,11 +161,6 @@ impl Nfs {
         }
     }
 
-    /// The statuses of a repeated change of names that has worked before. Only an older cluster may answer with one.
-    fn changed_before(&self, statuses: Expected) -> Expected {
-        if self.actor.world.run.cluster.starts_below(REPEATS_SINCE) { statuses } else { &[] }
-    }
-
     /// The handle of a folder. The client keeps it, because no workload moves a folder.
     async fn folder(&mut self, path: &str) -> Answer<Vec<u8>> {
         if let Some(handle) = self.folders.get(path) {
@@ -202,7 +196,7 @@ impl Nfs {
             // On an early share, so can one whose first node died before it stored the verifier.
             (true, false) => {
                 let is_early = self.actor.world.share == ShareKind::Early;
-                let repeated = if is_early { &["EXIST"] } else { self.changed_before(&["EXIST"]) };
+                let repeated = if is_early { &["EXIST"][..] } else { &[] };
                 (open.words(&[1, EXCLUSIVE]).fixed(&owner).words(&[0, 0]), repeated)
             }
             (false, _) => (open.words(&[0]), &[]),

@@ -12,10 +12,10 @@ use std::io;
 use std::time::Duration;
 
 use lease::{Caching, ClientGuid, LeaseKey};
-use smb::wire::create::CreateResponse;
-use smb::wire::header::UNSOLICITED;
-use smb::wire::oplock_break::{BreakNotification, LeaseAck, LeaseBreakFlags};
-use smb::wire::{Command, FileId, Header, NtStatus};
+use smb_wire::wire::create::CreateResponse;
+use smb_wire::wire::header::UNSOLICITED;
+use smb_wire::wire::oplock_break::{BreakNotification, LeaseAck, LeaseBreakFlags};
+use smb_wire::wire::{Command, FileId, Header, NtStatus};
 use tokio::time::timeout;
 
 use self::connection::{Connection, Request};

@@ -17,7 +17,7 @@ mod streams;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use smb::wire::create::CreateDisposition;
+use smb_wire::wire::create::CreateDisposition;
 
 use super::actor::{Actor, Answer, Expected, Failed, RETRY_AFTER, again};
 use super::client::{Client, Protocol, record};

@@ -12,11 +12,6 @@ use super::link::OpenLinks;
 use super::pace::Pacer;
 use crate::chaos::args::ShareKind;
 
-/// The rule level from which the nodes serve NFS 4.2.
-pub(super) const NFS_4_2_SINCE: u32 = 17;
-/// The rule level from which a repeated NFS request gets the answer of its first try.
-pub(super) const REPEATS_SINCE: u32 = 18;
-
 /// How the clients reach a cluster, and what they may expect of it.
 #[derive(Debug)]
 pub(super) struct Cluster {
@@ -27,20 +22,13 @@ pub(super) struct Cluster {
     /// The addresses of the pool with the port of SMB. Empty without a pool.
     pub(super) pool: Vec<SocketAddr>,
     pub(super) users: Users,
-    /// The rule level of the other build, if the nodes start as one.
-    pub(super) old_rule_level: Option<u32>,
     /// The operator has named the storage, whose mounts may show a rename late.
     pub(super) has_late_mounts: bool,
     /// A fault can discard a mount's cache, so only flushed writes are sure to survive.
     pub(super) loses_caches: bool,
 }
 
-impl Cluster {
-    /// True if the cluster lacks the features of this rule level during a part of the run.
-    pub(super) fn starts_below(&self, rule_level: u32) -> bool {
-        self.old_rule_level.is_some_and(|old| old < rule_level)
-    }
-}
+impl Cluster {}
 
 /// The two SMB users of a run.
 #[derive(Debug)]

@@ -14,8 +14,6 @@ use crate::history::Moment;
 enum Effect {
     /// A node finishes its requests before its clients move.
     Orderly,
-    /// A node is lost before it can record the handles that it has granted early.
-    Outage,
     /// A node can be fenced, or reset its mount's connections. Its clients are then told that writes may be lost.
     CutOff,
     /// No majority hears the watchers, so a node that restarts late is fenced. That damages its
@@ -25,24 +23,22 @@ enum Effect {
     StopsAll,
     /// A node's disk is full.
     NoRoom,
-    /// The node that stops runs the other build.
-    OtherBuild,
 }
 
 /// Each kind of fault, by the first word of its name.
 const KINDS: [(&str, &[Effect]); 24] = [
-    ("kill", &[Effect::Outage]),
-    ("kill-all", &[Effect::Outage, Effect::UnreportedCrash, Effect::StopsAll]),
-    ("full", &[Effect::Outage, Effect::NoRoom]),
-    ("pause", &[Effect::Outage, Effect::CutOff]),
-    ("pause-mount", &[Effect::Outage, Effect::CutOff]),
-    ("partition", &[Effect::Outage, Effect::CutOff]),
-    ("one-way", &[Effect::Outage, Effect::CutOff]),
-    ("cable", &[Effect::Outage, Effect::CutOff]),
-    ("storage-cable", &[Effect::Outage, Effect::CutOff]),
-    ("reboot", &[Effect::Outage, Effect::CutOff]),
-    ("reboot-all", &[Effect::Outage, Effect::CutOff, Effect::StopsAll]),
-    ("unknown", &[Effect::Outage, Effect::CutOff, Effect::StopsAll]),
+    ("kill", &[]),
+    ("kill-all", &[Effect::UnreportedCrash, Effect::StopsAll]),
+    ("full", &[Effect::NoRoom]),
+    ("pause", &[Effect::CutOff]),
+    ("pause-mount", &[Effect::CutOff]),
+    ("partition", &[Effect::CutOff]),
+    ("one-way", &[Effect::CutOff]),
+    ("cable", &[Effect::CutOff]),
+    ("storage-cable", &[Effect::CutOff]),
+    ("reboot", &[Effect::CutOff]),
+    ("reboot-all", &[Effect::CutOff, Effect::StopsAll]),
+    ("unknown", &[Effect::CutOff, Effect::StopsAll]),
     ("stop", &[Effect::Orderly]),
     ("restart", &[Effect::Orderly]),
     ("drain", &[Effect::Orderly]),
@@ -51,7 +47,7 @@ const KINDS: [(&str, &[Effect]); 24] = [
     ("mds-away", &[Effect::Orderly, Effect::StopsAll]),
     ("monitors-away", &[Effect::Orderly, Effect::StopsAll]),
     ("upgrade", &[Effect::Orderly]),
-    ("upgrade-older", &[Effect::Orderly, Effect::OtherBuild]),
+    ("upgrade-older", &[Effect::Orderly]),
     ("reset", &[]),
     ("delay", &[]),
     ("transfer", &[]),
@@ -59,14 +55,8 @@ const KINDS: [(&str, &[Effect]); 24] = [
 
 /// The statuses of a write through a node whose disk is full.
 const NO_ROOM: [&str; 3] = ["DISK_FULL", "NOSPC", "FBIG"];
-/// Below rule level 22, the longest time for which a node keeps an early handle that the log lacks.
-const UNRECORDED_MAX: Duration = Duration::from_millis(1400);
 /// How long after the cluster has recovered a client may notice the effect of a fault.
 const AFTERMATH: Duration = Duration::from_secs(6);
-/// How long after a race a client may report it, because it waits for a break first.
-const REPORTED_WITHIN: Duration = Duration::from_secs(20);
-/// A build of this rule level or a later one keeps a writer's own lease when it stops.
-const OWN_LEASE_SINCE: u32 = 18;
 
 pub(in super::super) fn is_known_fault(kind: &str) -> bool {
     KINDS.iter().any(|(name, _)| *name == kind)
@@ -87,9 +77,6 @@ pub(in super::super) struct Circumstances {
     faults: Vec<Fault>,
     /// The cluster is somebody else's. It may have mounts and fences, and its faults come one at a time.
     is_attached: bool,
-    old_rule_level: Option<u32>,
-    /// When the cluster has reached this build's rule level.
-    upgraded: Option<Moment>,
     /// The bound for [`Circumstances::unexcused_wait`].
     pub(super) wait_max: Duration,
 }
@@ -99,20 +86,16 @@ impl Circumstances {
         let mut own = Circumstances { wait_max, ..Circumstances::default() };
         for Happening { at, what } in happenings {
             match what {
-                Happened::Run { attached, old_rule_level, .. } => {
-                    (own.is_attached, own.old_rule_level) = (*attached, *old_rule_level);
-                }
-                Happened::Upgraded => own.upgraded = Some(*at),
+                Happened::Run { attached, .. } => own.is_attached = *attached,
                 Happened::Fault { fault, name, nodes, .. } => {
                     let end = happenings.iter().find(|end| end.what == Happened::Over { fault: *fault });
                     let kind = name.split(' ').next().unwrap_or_default().to_owned();
                     // A partition of this command's own cluster has the name of its shape.
-                    let effects =
-                        KINDS.iter().find(|(name, _)| *name == kind).map_or(&[Effect::Outage][..], |(_, effects)| effects);
+                    let effects = KINDS.iter().find(|(name, _)| *name == kind).map_or(&[][..], |(_, effects)| effects);
                     let ended = end.map_or(Moment::END, |end| end.at);
                     own.faults.push(Fault { kind, effects, nodes: nodes.clone(), begun: *at, ended });
                 }
-                Happened::Node { .. } | Happened::Over { .. } | Happened::Leads { .. } => {}
+                Happened::Node { .. } | Happened::Over { .. } | Happened::Leads { .. } | Happened::Upgraded => {}
             }
         }
         own
@@ -120,18 +103,11 @@ impl Circumstances {
 
     /// True if the manual does not promise the rule that `event` breaks, given the `earlier` events.
     pub(super) fn excuses(&self, rule: Rule, earlier: &[&Event], event: &Event) -> bool {
-        let is_allowed = match (rule, &event.what) {
+        match (rule, &event.what) {
             (Rule::UnexpectedError, What::Request { request, status: Some(status), .. }) => {
                 let is_io_error = ["UNEXPECTED_IO_ERROR", "IO"].contains(&status.as_str());
                 NO_ROOM.contains(&status.as_str()) && self.meets(Effect::NoRoom, event.begun, event.ended)
                     || is_io_error && self.may_have_lost_writes(request, earlier.first().copied(), event)
-            }
-            // A lock goes through the log, so the handle of a granted lock is no longer an early one.
-            (Rule::LostHandle, What::Reconnected { opened, locked: false, .. }) => {
-                event.share == Some(ShareKind::Early)
-                    && self.starts_below(lease::FIRM_CUSTODY_SINCE)
-                    && !event.client.starts_with("nfs")
-                    && self.meets(Effect::Outage, *opened, *opened + UNRECORDED_MAX)
             }
             // A reader can see a cached write that is then lost with the mount's cache.
             (Rule::StaleRead | Rule::LostWrite, What::Read { .. }) => earlier.get(1).is_some_and(|newer| {
@@ -139,17 +115,9 @@ impl Circumstances {
                     && self.is_attached
                     && self.meets(Effect::CutOff, newer.begun, newer.ended)
             }),
-            // Below this level, an SMB deletion and an NFS REMOVE of one file can both succeed.
-            (Rule::Race, What::Raced { leaves: None, .. }) if self.is_below(lease::OUTAGES_SINCE, event.ended) => {
-                earlier.first().is_some_and(|rival| {
-                    matches!(rival.what, What::Raced { leaves: None, .. })
-                        && rival.client.starts_with("nfs") != event.client.starts_with("nfs")
-                })
-            }
             (Rule::OwnLease, _) => self.may_land_late(event.ended),
             _ => false,
-        };
-        is_allowed || (self.is_below(lease::INTENTS_SINCE, event.ended) && needs_transactions(rule, earlier, event))
+        }
     }
 
     /// The part of a client's wait during which the cluster could have served that client.
@@ -211,51 +179,13 @@ impl Circumstances {
         self.faults.iter().filter(move |fault| fault.begun <= at && at <= fault.ended + AFTERMATH)
     }
 
-    fn starts_below(&self, rule_level: u32) -> bool {
-        self.old_rule_level.is_some_and(|old| old < rule_level)
-    }
-
     /// True if a write can land after its client has moved, on a node that cannot read the table.
     /// Such a write has to break all leases.
     fn may_land_late(&self, at: Moment) -> bool {
-        let is_old = self.starts_below(OWN_LEASE_SINCE);
         if self.is_attached {
-            let has = |fault: &Fault, effect| fault.effects.contains(&effect);
-            return self
-                .near(at)
-                .last()
-                .is_some_and(|fault| has(fault, Effect::CutOff) || is_old && has(fault, Effect::OtherBuild));
+            return self.near(at).last().is_some_and(|fault| fault.effects.contains(&Effect::CutOff));
         }
         // This command's own faults overlap, so any abrupt one may have cost a node the majority.
-        is_old || self.near(at).next().is_none() || self.near(at).any(|fault| !fault.effects.contains(&Effect::Orderly))
-    }
-
-    /// True if a request that has ended at this moment may have run below the rule level.
-    fn is_below(&self, rule_level: u32, at: Moment) -> bool {
-        self.is_attached && self.starts_below(rule_level) && at < self.upgraded.unwrap_or(Moment::END) + REPORTED_WITHIN
-    }
-}
-
-/// True for a finding that only a cluster rules out in which each change of names is one transaction.
-fn needs_transactions(rule: Rule, earlier: &[&Event], event: &Event) -> bool {
-    match (rule, &event.what) {
-        (Rule::OpenFileReplaced | Rule::MissingDocument | Rule::SaveRefused | Rule::StreamDeleted | Rule::FolderLease, _) => true,
-        (Rule::LostHandle, What::Reconnected { renaming, .. }) => *renaming,
-        (Rule::Race, What::Raced { creates, .. }) => !creates,
-        // A rival without an answer may be the second winner.
-        (Rule::Race, What::Left { before: Some(_), .. }) => {
-            earlier.iter().any(|attempt| matches!(attempt.what, What::Raced { outcome: Outcome::Unknown, .. }))
-        }
-        // The table has another path for a handle whose rename was interrupted. The rule for lost
-        // handles judges the same answer.
-        (Rule::UnexpectedError, What::Request { request, status: Some(status), .. }) if request == "reconnect" => {
-            status == "INVALID_PARAMETER"
-        }
-        // The opens with which a node guards a change of names are in the way of other clients.
-        (Rule::UnexpectedError, What::Request { status: Some(status), .. }) => {
-            ["saves/", "jobs/", "streams/"].iter().any(|folder| event.path.starts_with(folder))
-                && ["SHARING_VIOLATION", "ACCESS_DENIED", "SHARE_DENIED", "ACCESS"].contains(&status.as_str())
-        }
-        _ => false,
+        self.near(at).next().is_none() || self.near(at).any(|fault| !fault.effects.contains(&Effect::Orderly))
     }
 }

@@ -95,12 +95,12 @@ impl Nfs {
     pub(in super::super) async fn rename(&mut self, from: &str, to: &str) -> Answer {
         let ((source, old), (target, new)) = (self.place(from).await?, self.place(to).await?);
         let rename = source.then(wire::SAVEFH).followed_by(&target).then(wire::RENAME).opaque(old).opaque(new);
-        self.call(("RENAME", from), self.changed_before(&["NOENT"]), &rename).await.map(drop)
+        self.call(("RENAME", from), &[], &rename).await.map(drop)
     }
 
     pub(in super::super) async fn remove(&mut self, path: &str) -> Answer {
         let (at, name) = self.place(path).await?;
-        self.call(("REMOVE", path), self.changed_before(&["NOENT"]), &at.then(wire::REMOVE).opaque(name)).await.map(drop)
+        self.call(("REMOVE", path), &[], &at.then(wire::REMOVE).opaque(name)).await.map(drop)
     }
 
     pub(in super::super) async fn look_up(&mut self, path: &str) -> Answer {

@@ -5,10 +5,10 @@ use std::io;
 use std::ops::Range;
 
 use lease::ClientGuid;
-use smb::wire::negotiate::{Capabilities, Dialect, NegotiateRequest, SecurityMode};
-use smb::wire::session_setup::{SessionSetupFlags, SessionSetupRequest, SessionSetupResponse};
-use smb::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
-use smb::wire::{Command, Header, HeaderFlags, NtStatus, Target};
+use smb_wire::wire::negotiate::{Capabilities, Dialect, NegotiateRequest, SecurityMode};
+use smb_wire::wire::session_setup::{SessionSetupFlags, SessionSetupRequest, SessionSetupResponse};
+use smb_wire::wire::tree_connect::{TreeConnectFlags, TreeConnectRequest};
+use smb_wire::wire::{Command, Header, HeaderFlags, NtStatus, Target};
 
 use super::super::actor::Actor;
 use super::super::link::Link;

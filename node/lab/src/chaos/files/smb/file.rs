@@ -1,12 +1,12 @@
 //! The open file of the SMB client, and the CREATE that opens or reconnects it.
 
 use lease::{Caching, CreateGuid, Epoch, LeaseKey};
-use smb::wire::FileId;
-use smb::wire::create::contexts::{DurableFlags, DurableReconnectV2, DurableRequestV2};
-use smb::wire::create::{
+use smb_wire::wire::FileId;
+use smb_wire::wire::create::contexts::{DurableFlags, DurableReconnectV2, DurableRequestV2};
+use smb_wire::wire::create::{
     AccessMask, CreateContexts, CreateDisposition, CreateOptions, CreateRequest, CreateResponse, FileAttributes, ShareAccess,
 };
-use smb::wire::lease_context::{LeaseContext, LeaseContextV2, LeaseFlags};
+use smb_wire::wire::lease_context::{LeaseContext, LeaseContextV2, LeaseFlags};
 
 use super::super::world::World;
 use crate::history::Moment;

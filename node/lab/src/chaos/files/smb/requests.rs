@@ -1,20 +1,20 @@
 //! The requests of the SMB client about its open file.
 
-use smb::wire::buffer::BufferResponse;
-use smb::wire::close::{CloseFlags, CloseRequest};
-use smb::wire::create::CreateOptions;
-use smb::wire::flush::FlushRequest;
-use smb::wire::info::directory::{DirectoryClass, Listing};
-use smb::wire::info::file::Standard;
-use smb::wire::info::set::Rename;
-use smb::wire::info::{FileClass, InfoType};
-use smb::wire::lock::{LockElement, LockFlags, LockRequest};
-use smb::wire::query_directory::{QueryDirectoryFlags, QueryDirectoryRequest};
-use smb::wire::query_info::{QueryInfoFlags, QueryInfoRequest};
-use smb::wire::read::{ReadFlags, ReadRequest, ReadResponse};
-use smb::wire::set_info::SetInfoRequest;
-use smb::wire::write::{WriteFlags, WriteRequest, WriteResponse};
-use smb::wire::{Command, FileId};
+use smb_wire::wire::buffer::BufferResponse;
+use smb_wire::wire::close::{CloseFlags, CloseRequest};
+use smb_wire::wire::create::CreateOptions;
+use smb_wire::wire::flush::FlushRequest;
+use smb_wire::wire::info::directory::{DirectoryClass, Listing};
+use smb_wire::wire::info::file::Standard;
+use smb_wire::wire::info::set::Rename;
+use smb_wire::wire::info::{FileClass, InfoType};
+use smb_wire::wire::lock::{LockElement, LockFlags, LockRequest};
+use smb_wire::wire::query_directory::{QueryDirectoryFlags, QueryDirectoryRequest};
+use smb_wire::wire::query_info::{QueryInfoFlags, QueryInfoRequest};
+use smb_wire::wire::read::{ReadFlags, ReadRequest, ReadResponse};
+use smb_wire::wire::set_info::SetInfoRequest;
+use smb_wire::wire::write::{WriteFlags, WriteRequest, WriteResponse};
+use smb_wire::wire::{Command, FileId};
 
 use super::super::actor::{Answer, Failed, is_refused};
 use super::super::client::LOCKED_BYTES;

@@ -14,7 +14,6 @@ use super::super::pace::{SHORT, Steps};
 use super::super::smb::Opening;
 use super::Work;
 use super::cached::rivals_delay;
-use crate::chaos::args::ShareKind;
 
 /// How long the holder keeps a delegation that nobody recalls.
 const HOLD_FOR: Duration = Duration::from_secs(10);
@@ -41,11 +40,6 @@ impl Contest {
             steps.ended(&Box::pin(self.contend()).await);
         }
         steps.settled().await;
-        let world = &self.holder.actor.world;
-        let since = if world.share == ShareKind::Early { lease::FIRM_CUSTODY_SINCE } else { lease::DELEGATIONS_SINCE };
-        if world.run.cluster.starts_below(since) {
-            return;
-        }
         // The faults may have met each round of a short run.
         while self.granted == 0 && again(Box::pin(self.contend()).await).await {}
         let problem = (self.granted == 0).then(|| "has got no delegation".to_owned());

@@ -3,7 +3,7 @@
 //! In the workload `handles` they lock and write it, and those of SMB rename it too. In `leased-writes` they write it under a lease.
 
 use lease::Caching;
-use smb::wire::create::AccessMask;
+use smb_wire::wire::create::AccessMask;
 
 use super::super::actor::{Actor, Answer, Expected, Failed, Route, is_missing, outcome};
 use super::super::check::Rule;

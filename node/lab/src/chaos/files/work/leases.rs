@@ -12,7 +12,6 @@ use super::super::event::What;
 use super::super::pace::{SHORT, Steps};
 use super::super::smb::{Opening, Smb};
 use super::Work;
-use crate::chaos::args::ShareKind;
 
 const FILE: &str = "leased/file";
 const FOLDER: &str = "watched";
@@ -25,11 +24,6 @@ pub(super) async fn add(work: &mut Work) -> Answer {
     work.make_folders(&["leased", FOLDER]).await?;
     work.make_file(FILE, 1).await?;
     for (path, node) in [(FILE, 0), (FOLDER, 1)] {
-        // Under older rules, a share with early answers grants no leases on folders.
-        if path == FOLDER && work.world.share == ShareKind::Early && work.world.run.cluster.starts_below(lease::FIRM_CUSTODY_SINCE)
-        {
-            continue;
-        }
         let watcher = Smb::new(Actor::new(&work.world, "smb-watcher", node, &[]));
         let changer = |(protocol, step)| work.client(protocol, "changer", node + step, &[]);
         let changers = [(Protocol::Smb, 1), (Protocol::Nfs, 2), (Protocol::Smb, 0)].map(changer);

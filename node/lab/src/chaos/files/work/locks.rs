@@ -1,6 +1,6 @@
 //! The workload `appends`: clients append to one file under a byte-range lock, and to another under an open that shares nothing.
 
-use smb::wire::create::ShareAccess;
+use smb_wire::wire::create::ShareAccess;
 
 use super::super::actor::{Answer, Expected, Failed, again};
 use super::super::client::{Client, Protocol, RECORD_BYTES, version_in};

@@ -1,6 +1,6 @@
 //! The workload `metadata`: clients set the ACLs of a file and of a folder, a creation time and a size, while others look.
 
-use smb::wire::create::{AccessMask, CreateOptions};
+use smb_wire::wire::create::{AccessMask, CreateOptions};
 
 use super::super::actor::{Actor, Answer, Expected, Failed, RETRY_AFTER, is_refused, outcome};
 use super::super::client::{Client, Protocol};

@@ -6,7 +6,6 @@ use super::super::event::What;
 use super::super::nfs::Nfs;
 use super::super::pace::{MEDIUM, Poke, Steps};
 use super::super::smb::Opening;
-use super::super::world::NFS_4_2_SINCE;
 use super::{Probe, Work, surely};
 
 const SOURCE: &str = "modern/source";
@@ -19,9 +18,6 @@ const XATTR_KEY: &str = "modern/target.#xattr";
 struct Target;
 
 pub(super) async fn add(work: &mut Work) -> Answer {
-    if work.world.run.cluster.starts_below(NFS_4_2_SINCE) {
-        return Ok(());
-    }
     work.make_folders(&["modern"]).await?;
     work.make_file(SOURCE, 1).await?;
     work.make_file(TARGET, 1).await?;

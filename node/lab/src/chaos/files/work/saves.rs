@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use lease::Caching;
 use parking_lot::Mutex;
-use smb::wire::create::ShareAccess;
+use smb_wire::wire::create::ShareAccess;
 use tokio::time::sleep;
 
 use super::super::actor::{Answer, Expected, Failed, is_refused, is_taken, outcome};
