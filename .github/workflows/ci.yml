@@ -15,7 +15,7 @@ jobs:
       options: --privileged --volume /dev:/dev
     steps:
       - uses: actions/checkout@v4
-        # The protocol files are compared with those of older commits.
+        # The protocol files are compared with those of an older commit.
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD" && rustup component add clippy rustfmt

@@ -108,12 +108,12 @@ class Machine:
                 process.terminate()
 
     @contextmanager
-    def node(self, more: str = "") -> Iterator[None]:
+    def node(self) -> Iterator[None]:
         config = self.folder / "node.toml"
         config.write_text(
             f'cluster = "tenure"\nnode = "n1"\nlisten = "{self.listen}"\nmembers = {{ n1 = "{self.listen}" }}\ndata = "{self.folder}/data"\n'
             f'tls = "{self.folder}/tls"\nshare_roots = ["{self.folder}/shares"]\nadmin.listen = "{self.admin}"\nhttp.listen = "{self.http}"\n'
-            f'smb.listen = "{self.smb}"\n{more}\n'
+            f'smb.listen = "{self.smb}"\n'
         )
         with self.started([str(BINARY), "serve"], {"TENURE_CONFIG": str(config)}, self.folder / "node.log"):
             yield
@@ -147,8 +147,10 @@ def lifetime(chart: Chart, machine: Machine) -> Iterator[str]:
     example = chart.render(values)
     with ExitStack() as stack:
         job = stack.enter_context(machine.job(example))
-        with machine.node("rule_level = 8"):
-            until("refusal for the rule level", lambda: "rule level 9" in machine.log.read_text())
+        (machine.folder / "shares").rename(machine.folder / "unmounted")
+        with machine.node():
+            until("refusal for the missing folder", lambda: "cannot be used" in machine.log.read_text())
+        (machine.folder / "unmounted").rename(machine.folder / "shares")
         stack.enter_context(machine.node())
         machine.ends(job, 0, "added share 'share'")
         first = machine.export()

@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import struct
+import sys
 
 from harness import raw_nfs, raw_smb
 from harness.cluster import EXPORTED, UIDS, Cluster, put
@@ -11,6 +12,7 @@ from harness.options import OPTIONS
 from harness.raw import Refused, outcome
 from harness.raw_nfs import Nfs, opaque, operation, to, words
 from harness.raw_smb import MAY_READ, MAY_WRITE, Smb, create_request, durable_lease
+from harness.runner import Checks, checks_in
 
 from access.floods import AT_ONCE, lock_request, many, opened, pend
 from access.ways import TRUSTED
@@ -47,11 +49,9 @@ def check_ipv6_machines_leave_room_for_their_neighbours_and_for_other_networks()
             open_files(other, 10)
 
 
-def check_a_machine_with_many_guids_leaves_opens_of_a_folder() -> None:
-    """With one round, the nodes keep a rule level that has a lower limit, which saves minutes."""
-    limit = OF_FILE if OPTIONS.rounds > 1 else 16_384
+def a_machine_with_many_guids_leaves_opens_of_a_folder() -> None:
     with Cluster() as cluster:
-        cluster.configure([cluster.share] * 2, top="" if limit == OF_FILE else "rule_level = 13")
+        cluster.configure([cluster.share] * 2)
         cluster.settle()
         put(cluster.share / "f")
         greedy = []
@@ -62,7 +62,7 @@ def check_a_machine_with_many_guids_leaves_opens_of_a_folder() -> None:
                     greedy.append(Smb("alice", "share", cluster.host(node)))
                     for _ in range(50):
                         count += len(opened(greedy[-1], ""))
-        assert limit // 2 < count < limit * 7 // 8, count
+        assert OF_FILE // 2 < count < OF_FILE * 7 // 8, count
         for node in cluster.nodes:
             other = Smb("alice", "share", cluster.host(node), TRUSTED)
             assert raw_smb.wide("f") in other.listing(opened(other, "")[0])
@@ -128,3 +128,10 @@ def check_a_crowd_of_opens_waits_for_one_break() -> None:
             pend(crowd, raw_smb.CREATE, create_request("f", (MAY_READ, raw_smb.SHARE_ALL, raw_smb.OPEN, 0), {}))
         holder.close(file)
         equal(len({crowd.receive()[128:144] for _ in range(CROWD)}), CROWD)
+
+
+def checks() -> Checks:
+    yield from checks_in(sys.modules[__name__])
+    # So many opens need the optimised build, which `.ci/long sizing` runs with two rounds.
+    if OPTIONS.rounds > 1:
+        yield "a machine with many guids leaves opens of a folder", a_machine_with_many_guids_leaves_opens_of_a_folder

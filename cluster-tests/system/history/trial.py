@@ -69,14 +69,12 @@ def trial(storage: str) -> None:
         make_plain_share_strict(lab, shares)
         if older:
             flags += ["--old-rule-level", str(upgrade.newest_level(lab, older))]
-        elif storage.startswith("ceph"):
+        if storage.startswith("ceph"):
             lab.await_fences("Ceph evicts client.")
         try:
             with Check(lab.program, lab.own / "history.html", flags, partial(lab.ask, "file", "who")) as check:
                 if older:
                     upgrade.carry_out(lab, check, older)
-                    # An older build does not store the key.
-                    make_plain_share_strict(lab, shares)
                 strike(lab, check, faults.usual(storage) if OPTIONS.faults is None else OPTIONS.faults)
         finally:
             for problem in (problems := problems_of_nodes(lab)):

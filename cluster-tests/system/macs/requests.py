@@ -20,9 +20,8 @@ from harness.client import (
 )
 from harness.cluster import Cluster
 from harness.contexts import control, create, lease
-from harness.host import PATIENCE, each, equal, has, until
-from harness.kinds import administered, on_machines
-from harness.machines import NODES
+from harness.host import PATIENCE, each, equal
+from harness.kinds import administered
 from smbprotocol.open import SMB2FlushRequest
 from snapshots.cephfs import size_and_free
 
@@ -168,20 +167,3 @@ def check_the_requests_of_a_mac() -> None:
         host = cluster.add_share("files")
         mac, capabilities = mount(cluster, "files")
         each(a_listing_has_finders_data, names_of_the_host_open, a_copy_is_whole, chmod_sets_the_mode, other_clients_keep_their_data, time_machine)
-
-
-def check_all_nodes_begin_at_one_moment() -> None:
-    def answers(node: int) -> bool:
-        return b"AAPL" in create(cluster.connect(node, "share"), "", QUERY, access=LOOK)[1]
-
-    with on_machines("") as cluster:
-        cluster.edit(3, "members =", "rule_level = 10\nmembers =")
-        cluster.settle()
-        equal([answers(node) for node in NODES], [False] * 3)
-        cluster.connect(1, "share").put("file:AFP_AfpInfo", b"as an older node stores it")
-        has(cluster.tenure("share", "add", "backups", "--path", "/srv", "time_machine=true").stderr, "needs rule level 11")
-        cluster.edit(3, "rule_level = 10", "")
-        with cluster.fault("stop", 3):
-            pass
-        until("one node answers", lambda: answers(1))
-        assert answers(2) and answers(3)

@@ -9,7 +9,7 @@ from pathlib import Path
 from harness.client import CREATE, OK, connect, logon, status
 from harness.cluster import NO_LOGON, NO_SHARE, SECRET, WORKS
 from harness.host import PATIENCE, equal, folder, has, output, run, start, until
-from harness.kinds import administered, on_machines
+from harness.kinds import administered
 from harness.machines import NODES, POOL, V4, holders, on
 from harness.writer import Writer
 from smbprotocol.exceptions import SMBException
@@ -203,15 +203,3 @@ def check_a_cluster_in_plain_text_takes_no_secrets() -> None:
         run(cluster.program, "group", "add", "staff", "--timeout", "30s")
         for endpoint, why in (("127.0.0.1", "the cluster talks plain text"), ("10.0.0.100", "would go to 10.0.0.100:7101 in plain text")):
             has(run("sh", "-c", f"! echo secret | {cluster.program} user add bob -e {endpoint}:7101 2>&1"), why)
-
-
-def check_the_catalog_waits_for_its_rule_level() -> None:
-    with on_machines("") as cluster:
-        cluster.edit(3, "members =", "rule_level = 8\nmembers =")
-        cluster.settle()
-        has(cluster.tenure("group", "add", "staff").stderr, "needs rule level 9, but the cluster follows level 8")
-        has(cluster.smbclient("share", node=3), WORKS)
-        cluster.edit(3, "rule_level = 8", "")
-        with cluster.fault("stop", 3):
-            pass
-        until("the change is made", lambda: cluster.tenure("group", "add", "staff").returncode == 0)

@@ -48,7 +48,7 @@ class Writer(PersistentWriter):
 
 
 class LeaseHolder(Writer):
-    """Keeps an RWH lease. It writes only once, because on the older build a write that outlives its connection may break its own lease."""
+    """Keeps an RWH lease."""
 
     def create(self, file: Open, disposition: int, durable: SMB2CreateContextRequest) -> None:
         lease = SMB2CreateContextRequest()
@@ -57,11 +57,6 @@ class LeaseHolder(Writer):
         granted = [context["lease_state"].get_value() for context in contexts or [] if "lease_state" in context.fields]
         if granted != [RWH]:
             self.faults.append(f"the lease is {granted} after {len(self.connected)} connections")
-
-    def step(self, file: Open) -> None:
-        if not self.written:
-            self.write(file)
-        self.verify(file, 0)
 
 
 @contextlib.contextmanager

@@ -1,6 +1,7 @@
 """Programs lose no count, line, lock or file while each node is drained, restarted and killed in turn.
 
-It runs whole rounds until `--seconds` are over.
+It runs whole rounds until `--seconds` are over. With `--old`, the nodes start as that build, and
+the first round upgrades them.
 """
 
 import time
@@ -63,7 +64,7 @@ def upgrade(lab: Lab, node: int) -> None:
     lab.insist("node", "drain", f"n{node}")
     time.sleep(BETWEEN_FAULTS_SECONDS)
     with lab.fault("stop", node):
-        pass
+        lab.programs[node] = lab.program
     time.sleep(BETWEEN_FAULTS_SECONDS)
     with lab.fault("kill", node):
         pass
@@ -102,7 +103,7 @@ def verify(folder: Path, names: list[str], done: dict[str, int]) -> None:
 
 def programs_lose_nothing(storage: str) -> None:
     shares = OPTIONS.shares or ["plain", "available"]
-    with Lab(STORAGES[storage]) as lab:
+    with Lab(STORAGES[storage], str(OPTIONS.old) if OPTIONS.old else None) as lab:
         lab.serve(shares)
         for share in shares:
             lab.insist("share", "set", share, "nfs3=true")

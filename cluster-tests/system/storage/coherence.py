@@ -53,8 +53,6 @@ def checks_on(points: list[Path]) -> Checks:
     if OPTIONS.kills:
         yield "kills", partial(trouble.kills, share("kills"), "continuously_available = true", OPTIONS.kills)
         yield "kills with early answers", partial(trouble.kills, share("early-kills"), "", OPTIONS.kills)
-    if OPTIONS.old:
-        yield "upgrade", partial(trouble.upgrade, share("upgrade"), str(OPTIONS.old))
     if OPTIONS.torture:
         expected = folder("torture") / "expected.txt"
         everywhere = (ROOT / "cluster-tests/conformance/expected-4.17.txt").read_text()

@@ -1,4 +1,4 @@
-"""Nodes are killed or upgraded while clients work."""
+"""Nodes are killed while clients work."""
 
 import itertools
 import random
@@ -6,15 +6,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness.client import ALL, COLLISION, CREATE, OK, OPEN, SHARING_VIOLATION, status
-from harness.cluster import Cluster
-from harness.host import equal, until
+from harness.client import COLLISION, CREATE, OK, status
+from harness.host import equal
 from harness.kinds import serving
 from harness.machines import NODES
 from smbprotocol.exceptions import SMBException
-
-from storage import early
-from storage.folders import restored
 
 
 def kills(paths: list[Path], share: str, seconds: int) -> None:
@@ -56,40 +52,3 @@ def kills(paths: list[Path], share: str, seconds: int) -> None:
         equal([name for name, data in won if found.get(name) != data], [])
         assert won, "no rename has succeeded"
         print(f"        {killed} kills, {len(written)} files, {len(won)} renames")
-
-
-def upgrade(paths: list[Path], older: str) -> None:
-    """A share of an older build keeps ids, streams and lists through a rolling upgrade, the way back, the upgrade for good, and a restore."""
-    held = "rule_level = 2"
-    with serving(paths, top=held, program=older) as nodes:
-        client, ids = nodes.client(1), {}
-        for name in ("used", "untouched"):
-            client.put(f"{name}:tags", b"red")
-            with client.open(name) as file:
-                file.set_access_list(20)
-                ids[name] = file.facts().id
-
-        def is_whole(cluster: Cluster, node: int, name: str) -> None:
-            client = cluster.client(node)
-            with client.open(name) as file:
-                equal((file.facts().id, file.access_list(), client.get(f"{name}:tags")), (ids[name], 20, b"red"))
-
-        for turn, program in enumerate((None, older, None)):
-            for node in NODES:
-                if turn == 2:
-                    nodes.edit(node, held, "")
-                # The older build does not know the key.
-                plain = nodes.config(node).read_text().replace(early.EXPLICIT, "")
-                nodes.config(node).write_text(plain if program else plain + early.EXPLICIT)
-                with nodes.client(node % 3 + 1).open(f"new-{turn}-{node}", CREATE, shared=0):
-                    nodes.kill(node)
-                    nodes.programs[node] = program or nodes.program
-                    nodes.start(node)
-                    equal(status(nodes.client(node).open, f"new-{turn}-{node}", OPEN, 0, ALL, 0), SHARING_VIOLATION)
-                is_whole(nodes, node, "used")
-                assert turn > 0 or nodes.metric(node, "early_opens_total") == 0, "a node answers early under the old rules"
-        early.new_folder(nodes, 1, nodes.client(1))
-        until("the ids are stored", lambda: "have their ids stored;" in nodes.logs())
-    with serving([restored(paths[0])]) as nodes:
-        for name in ids:
-            is_whole(nodes, 1, name)
