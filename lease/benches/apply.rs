@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lease::{
-    Access, Caching, ClientGuid, Command, ConnectionId, Effect, Entry, Epoch, FileId, FileKey, Incarnation, LeaseKey, LeaseRequest,
-    LeaseRequestV2, LogTime, NoticeNumber, Open, OpenId, Outcome, Request, RequestId, Sequence, ServerId, SessionId, Share, State,
-    View, VolumeId,
+    Access, ActionEntry, Caching, ClientGuid, Command, ConnectionId, Effect, Epoch, FileId, FileKey, Incarnation, LeaseKey,
+    LeaseRequest, LeaseRequestV2, LogTime, NoticeNumber, Open, OpenId, Outcome, Request, RequestId, Sequence, ServerId, SessionId,
+    Share, State, View, VolumeId,
 };
 
 /// The one of the node.
@@ -78,24 +78,24 @@ impl Driver {
         driver
     }
 
-    fn entry(&mut self, command: Command) -> Entry {
+    fn entry(&mut self, command: Command) -> ActionEntry {
         self.sequence += 1;
         let id = RequestId { server: ServerId::new(1), incarnation: Incarnation::new(1), sequence: Sequence::new(self.sequence) };
         let floor = Sequence::new(self.sequence.saturating_sub(IN_FLIGHT));
         let request = Some(Request { id, floor, notices_seen: NoticeNumber::new(0) });
-        Entry { at: LogTime::from_millis(self.sequence / 1000), request, command }
+        ActionEntry::new(LogTime::from_millis(self.sequence / 1000), request, command.into())
     }
 
     fn ask(&mut self, command: Command) -> Option<Outcome> {
         let entry = self.entry(command);
-        outcome(self.state.apply(&entry))
+        outcome(self.state.apply_action(&entry))
     }
 
     /// Applies what was made ready before, and says how long that took.
-    fn batch(&mut self, entries: &[Entry], outcomes: &mut Vec<Option<Outcome>>) -> Watch {
+    fn batch(&mut self, entries: &[ActionEntry], outcomes: &mut Vec<Option<Outcome>>) -> Watch {
         let start = Stopwatch::start();
         for entry in entries {
-            let effects = self.state.apply(entry);
+            let effects = self.state.apply_action(entry);
             self.effects += effects.len();
             outcomes.push(outcome(effects));
         }
@@ -128,7 +128,7 @@ impl Driver {
     /// Opens these files, and remembers their opens.
     fn fill(&mut self, numbers: &[u64]) -> Watch {
         let commands: Vec<Command> = numbers.iter().map(|number| self.open(*number)).collect();
-        let entries: Vec<Entry> = commands.into_iter().map(|command| self.entry(command)).collect();
+        let entries: Vec<ActionEntry> = commands.into_iter().map(|command| self.entry(command)).collect();
         let mut outcomes = Vec::with_capacity(entries.len());
         let took = self.batch(&entries, &mut outcomes);
         for (number, outcome) in numbers.iter().zip(outcomes) {
@@ -151,7 +151,7 @@ impl Driver {
             let mut numbers: Vec<u64> = numbers.into_iter().collect();
             numbers.sort_by_key(|number| spread(*number));
             let commands: Vec<Command> = numbers.iter().map(|number| self.close(*number)).collect();
-            let entries: Vec<Entry> = commands.into_iter().map(|command| self.entry(command)).collect();
+            let entries: Vec<ActionEntry> = commands.into_iter().map(|command| self.entry(command)).collect();
             let mut outcomes = Vec::with_capacity(entries.len());
             took += self.batch(&entries, &mut outcomes);
             assert!(outcomes.iter().all(|outcome| *outcome == Some(Outcome::Closed { delete: false })));
@@ -264,7 +264,7 @@ fn main() {
 /// A crowd on one file: so many RH leases, each broken to R because of opens that share nothing, and each acknowledged, while those wait.
 fn crowd() -> Watch {
     let mut driver = Driver::new();
-    let entries = |driver: &mut Driver, command: &dyn Fn(&Driver, u64) -> Command, count: u64| -> Vec<Entry> {
+    let entries = |driver: &mut Driver, command: &dyn Fn(&Driver, u64) -> Command, count: u64| -> Vec<ActionEntry> {
         (0..count)
             .map(|number| command(driver, number))
             .collect::<Vec<_>>()

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::command::{Command, Entry};
+use crate::action::ActionEntry;
+use crate::command::Command;
 use crate::id::FileKey;
 use crate::state::{Deleting, Keyed, State};
 
@@ -32,7 +33,7 @@ impl State {
         let Some(over) = self.servers().filter_map(|server| server.until).max() else { return Duration::ZERO };
         let left = over.since(self.now());
         // Nobody is attached who could be told.
-        drop(self.apply(&Entry { at: over, request: None, command: Command::Tick }));
+        drop(self.apply_action(&ActionEntry::new(over, None, Command::Tick.into())));
         left
     }
 }

@@ -67,10 +67,10 @@ mod writes;
 
 use std::collections::{BTreeSet, VecDeque};
 
-use crate::command::{Command, Entry, Request};
+use crate::action::{Action, ActionEntry};
+use crate::command::{Command, Request};
 use crate::effect::Effect;
 use crate::id::{FileKey, RequestId, SessionId};
-use crate::intent::{Action, ActionEntry};
 use crate::mutation::Mutation;
 use crate::state::{Answer, State};
 use crate::time::LogTime;
@@ -115,14 +115,13 @@ impl State {
     /// A command of a server that is not named by a [`Request`] does nothing, and neither does one of the cluster's
     /// that is: it is answered with `InvalidParameter`.
     #[must_use]
-    pub fn apply(&mut self, entry: &Entry) -> Vec<Effect> {
+    pub fn apply_action(&mut self, entry: &ActionEntry) -> Vec<Effect> {
         let effects = self.apply_unchecked(entry);
         self.contain_violations(effects)
     }
 
-    /// Carries out an entry with any [`Action`], as [`apply`](State::apply) does one with a [`Command`].
-    #[must_use]
-    pub fn apply_action(&mut self, ActionEntry { at, request, action }: &ActionEntry) -> Vec<Effect> {
+    /// The same as [`apply_action`](State::apply_action) without a look at the invariants.
+    pub(crate) fn apply_unchecked(&mut self, ActionEntry { at, request, action }: &ActionEntry) -> Vec<Effect> {
         let mut step = Step::at(self, *at);
         match (request, action) {
             (_, Action::Command(command)) => step.command(request.as_ref(), command),
@@ -132,14 +131,6 @@ impl State {
             (Some(request), Action::Failover(command)) => step.request(request, Decoded::Failover(*command)),
             (None, Action::Intent(_) | Action::Nfs(_) | Action::Early(_) | Action::Failover(_)) => (),
         }
-        let effects = step.effects;
-        self.contain_violations(effects)
-    }
-
-    /// The same as [`apply`](State::apply) without a look at the invariants.
-    pub(crate) fn apply_unchecked(&mut self, entry: &Entry) -> Vec<Effect> {
-        let mut step = Step::at(self, entry.at);
-        step.command(entry.request.as_ref(), &entry.command);
         step.effects
     }
 }

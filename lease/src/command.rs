@@ -25,18 +25,6 @@ use crate::id::{
 use crate::levels::{CUSTODY_SINCE, FAILOVER_SINCE, FREE_USE_SINCE};
 use crate::range::{Lock, Unlock};
 use crate::settings::Settings;
-use crate::time::LogTime;
-
-/// One entry of the log: what [`State::apply`](crate::State::apply) is a function of.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
-    /// When the leader stamped it. Entries of two proposers may be out of order; the state takes the maximum.
-    pub at: LogTime,
-    /// Who asked, so that a repeat is recognised. The cluster's own entries have nobody.
-    pub request: Option<Request>,
-    /// What is asked.
-    pub command: Command,
-}
 
 /// Who asks, and what he still cares about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -14,43 +14,11 @@ pub use key::{EarlierTry, RepeatCommand, RequestKey};
 pub(crate) use record::IntentRecord;
 pub use special::PlannedSpecial;
 
-use crate::command::{Command, Entry, ForeignAccess, Operation, Request};
-use crate::custody::{EarlyCommand, Folder};
-use crate::failover::FailoverCommand;
+use crate::command::{Command, ForeignAccess, Operation};
+use crate::custody::Folder;
 use crate::id::{FileId, FileKey, OpenId, Sequence, SessionId};
-use crate::levels::{DELEGATIONS_SINCE, FIRM_CUSTODY_SINCE, INTENTS_SINCE, REQUEST_KEYS_SINCE, STRANDED_OPENS_SINCE};
-use crate::nfs::{NfsCommand, NfsRequest};
-use crate::time::LogTime;
-
-/// Anything that the log can ask of the table: a [`Command`], which takes no new variants, or a newer kind of request.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Action {
-    /// A command of rule levels 1 to 11.
-    Command(Command),
-    /// A request about a change of names.
-    Intent(IntentCommand),
-    /// A request of an NFS server, from rule level 18.
-    Nfs(NfsCommand),
-    /// A request about early answers, from rule level 22.
-    #[doc(hidden)]
-    Early(EarlyCommand),
-    /// A request about stranded opens, from rule level 27.
-    #[doc(hidden)]
-    Failover(FailoverCommand),
-}
-
-/// One entry of the log, for [`State::apply_action`](crate::State::apply_action). It is an [`Entry`] that can carry any [`Action`].
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ActionEntry {
-    /// When the leader stamped it.
-    pub at: LogTime,
-    /// The server's request. The cluster's own entries have none.
-    pub request: Option<Request>,
-    /// The action that it asks for.
-    pub action: Action,
-}
+use crate::levels::{DELEGATIONS_SINCE, INTENTS_SINCE, REQUEST_KEYS_SINCE};
+use crate::nfs::NfsRequest;
 
 /// A server's request about a change of names.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -151,63 +119,6 @@ pub enum Settlement {
     NotDone,
     /// The storage has failed in a way that leaves it open. The intent is in doubt from here on.
     Unknown,
-}
-
-impl Action {
-    /// The rule level that brought it. A node that does not know that level cannot read a log that has it.
-    pub fn rule_level(&self) -> u32 {
-        match self {
-            Action::Command(command) => command.rule_level(),
-            Action::Intent(IntentCommand::Intend(intent)) => intent.rule_level(),
-            Action::Intent(IntentCommand::Repeat(_)) => REQUEST_KEYS_SINCE,
-            Action::Intent(_) => INTENTS_SINCE,
-            Action::Nfs(_) => DELEGATIONS_SINCE,
-            Action::Early(EarlyCommand::BorrowForClient { .. }) | Action::Failover(_) => STRANDED_OPENS_SINCE,
-            Action::Early(_) => FIRM_CUSTODY_SINCE,
-        }
-    }
-}
-
-impl From<Command> for Action {
-    fn from(command: Command) -> Action {
-        Action::Command(command)
-    }
-}
-
-impl From<IntentCommand> for Action {
-    fn from(command: IntentCommand) -> Action {
-        Action::Intent(command)
-    }
-}
-
-impl From<NfsCommand> for Action {
-    fn from(command: NfsCommand) -> Action {
-        Action::Nfs(command)
-    }
-}
-
-impl ActionEntry {
-    /// An entry with these fields.
-    pub fn new(at: LogTime, request: Option<Request>, action: Action) -> ActionEntry {
-        ActionEntry { at, request, action }
-    }
-
-    /// The entry in the older type, if its action is a [`Command`].
-    ///
-    /// # Errors
-    /// The entry itself otherwise.
-    pub fn into_entry(self) -> Result<Entry, Box<ActionEntry>> {
-        match self.action {
-            Action::Command(command) => Ok(Entry { at: self.at, request: self.request, command }),
-            Action::Intent(_) | Action::Nfs(_) | Action::Early(_) | Action::Failover(_) => Err(Box::new(self)),
-        }
-    }
-}
-
-impl From<Entry> for ActionEntry {
-    fn from(Entry { at, request, command }: Entry) -> ActionEntry {
-        ActionEntry { at, request, action: Action::Command(command) }
-    }
 }
 
 impl NewName {
@@ -333,23 +244,6 @@ impl fmt::Display for Intent {
             NameChange::Link(name) => write!(f, "link {:?} as {:?}", self.path, name.path),
             NameChange::Remove => write!(f, "remove {:?}", self.path),
             NameChange::Make => write!(f, "make {:?}", self.path),
-        }
-    }
-}
-
-impl fmt::Display for Action {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Action::Command(command) => command.fmt(f),
-            Action::Nfs(command) => command.fmt(f),
-            Action::Early(command) => command.fmt(f),
-            Action::Failover(command) => command.fmt(f),
-            Action::Intent(IntentCommand::Repeat(command)) => command.fmt(f),
-            Action::Intent(IntentCommand::Accept) => f.write_str("accept intents"),
-            Action::Intent(IntentCommand::Intend(intent)) => write!(f, "intend to {intent}"),
-            Action::Intent(IntentCommand::Settle { intent, settlement }) => write!(f, "settle {intent} as {settlement:?}"),
-            Action::Intent(IntentCommand::Resolve { number, done }) => write!(f, "resolve intent {number}, done: {done}"),
-            Action::Intent(IntentCommand::KeepAtClose { session, open }) => write!(f, "keep at the close of {open} in {session}"),
         }
     }
 }

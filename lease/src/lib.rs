@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+mod action;
 mod address;
 mod caching;
 pub mod case;
@@ -28,11 +29,12 @@ mod settings;
 mod time;
 mod vocabulary;
 
+pub use action::{Action, ActionEntry};
 pub use address::{AddressOffer, Loan, address_from_bytes, address_to_bytes};
 pub use caching::{Caching, HANDLE_CACHING, READ_CACHING, UnknownCaching, WRITE_CACHING};
 pub use catalog::{CATALOG_CHANGE_BYTES_MAX, Catalog, CatalogChange, CatalogKey, CatalogPiece, CatalogShares};
 pub use command::{
-    Access, AppInstance, AppInstanceVersion, Command, Delegation, Disposition, DurableRequest, Entry, ForeignAccess, LeaseRequest,
+    Access, AppInstance, AppInstanceVersion, Command, Delegation, Disposition, DurableRequest, ForeignAccess, LeaseRequest,
     LeaseRequestV2, NfsLock, NfsOwner, NfsUnlock, Open, Operation, Reconnect, Request, Share,
 };
 #[doc(hidden)]
@@ -52,9 +54,9 @@ pub use id::{
     AppInstanceId, ClientGuid, ConnectionId, CreateGuid, Epoch, FileId, FileKey, Generation, Incarnation, LeaseKey, NfsClient,
     NfsOwnerId, NodeId, NoticeNumber, OpenId, RequestId, Sequence, ServerId, SessionId, ShareId, VolumeId,
 };
-pub use intent::{Action, ActionEntry, Intent, IntentCommand, NameChange, NewName, Settlement};
 #[doc(hidden)]
 pub use intent::{EarlierTry, PlannedSpecial, RepeatCommand, RequestKey};
+pub use intent::{Intent, IntentCommand, NameChange, NewName, Settlement};
 #[doc(hidden)]
 pub use levels::FIRM_CUSTODY_SINCE;
 pub use levels::{CATALOG_SINCE, INTENTS_SINCE, PROMISES_SINCE, RULE_LEVEL, SERVING_SINCE};

@@ -1,4 +1,4 @@
-//! Commands of operators that came after [`Command`](crate::Command), which takes no new variants (rule level 9).
+//! Commands of operators that have no log time and get no reply (rule level 9).
 
 use prost::Message;
 

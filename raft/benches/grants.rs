@@ -137,7 +137,7 @@ impl Load {
         for _ in 0..count {
             let request = self.request();
             self.pending.insert(request.id.sequence, now);
-            requests.push((request, Command::Open(self.open_of(request.id.sequence.get()))));
+            requests.push((request, Command::Open(self.open_of(request.id.sequence.get())).into()));
         }
         self.node.propose(&self.attachment.reporter(), requests)?;
         Ok(())

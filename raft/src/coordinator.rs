@@ -152,16 +152,7 @@ impl Coordinator {
     /// # Errors
     ///
     /// [`Unavailable::Busy`] and [`Unavailable::Stopping`]: none of the requests was taken.
-    pub fn propose(&self, from: &Reporter, requests: Vec<(Request, Command)>) -> Result<(), Unavailable> {
-        self.propose_actions(from, requests.into_iter().map(|(request, command)| (request, command.into())).collect())
-    }
-
-    /// The same for any actions.
-    ///
-    /// # Errors
-    ///
-    /// As [`propose`](Coordinator::propose).
-    pub fn propose_actions(&self, from: &Reporter, requests: Vec<(Request, Action)>) -> Result<(), Unavailable> {
+    pub fn propose(&self, from: &Reporter, requests: Vec<(Request, Action)>) -> Result<(), Unavailable> {
         self.inner.router.propose(from, requests)
     }
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{ActionEntry, Effect, Entry, State};
+use lease::{ActionEntry, Effect, State};
 use tokio::time::Instant;
 
 use crate::types::{Batch, LogId, NodeId};
@@ -51,10 +51,8 @@ pub struct Applied<'a> {
 
 /// Sees what becomes of the lease table of a node: to compare nodes with each other, or to count what happens.
 pub trait Observer: Send + Sync + 'static {
-    /// One command of an entry was carried out, this came of it, and this is the state after it.
-    fn carried_out(&self, _command: &Entry, _effects: &[Effect], _state: &State) {}
-    /// The same for an action that is no [`lease::Command`].
-    fn carried_out_action(&self, _action: &ActionEntry, _effects: &[Effect], _state: &State) {}
+    /// One action of an entry was carried out, this came of it, and this is the state after it.
+    fn carried_out(&self, _entry: &ActionEntry, _effects: &[Effect], _state: &State) {}
     /// The entry with this index changes the membership, and the node has called [`State::set_member`] with these arguments.
     fn member_set(&self, _index: u64, _node: NodeId, _is_member: bool) {}
     /// An entry was carried out, and this is the state after it.

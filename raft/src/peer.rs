@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
 use crate::codec::CodecError;
-use crate::codec::entry::decode_actions;
+use crate::codec::entry::decode_batch;
 use crate::codec::peer::{DescriptionRecord, PeerMessage, ReadIndexRecord, decode_vote_request};
 use crate::error::PeerError;
 use crate::leadership::{Heard, Leadership};
@@ -166,7 +166,7 @@ impl PeerEndpoint {
     }
 
     async fn take_forward(&self, from: NodeId, batch: Bytes) -> Result<(), PeerError> {
-        let entries = decode_actions(&Batch(batch)).map_err(|error| malformed(&error))?;
+        let entries = decode_batch(&Batch(batch)).map_err(|error| malformed(&error))?.entries;
         if entries.iter().any(|entry| entry.request.is_none()) {
             return Err(PeerError::Malformed("a forwarded command has no request id".to_owned()));
         }

@@ -284,7 +284,7 @@ impl Desk {
         let mut traced = Vec::new();
         while let Some(Proposal { request, action, done }) = self.backlog.pop_front() {
             let entry = ActionEntry::new(at, request, action);
-            match batch.push_action(&entry) {
+            match batch.push(&entry) {
                 Ok(true) => {
                     operators.extend(done);
                     traced.extend(entry.request.filter(|_| timer.runs()).map(|request| request.id));

@@ -127,7 +127,7 @@ impl Router {
                 for (request, action) in requests {
                     let entry = ActionEntry::new(LogTime::ZERO, Some(*request), action.clone());
                     // What does not fit in one batch is left to the router.
-                    if !batch.push_action(&entry).ok()? {
+                    if !batch.push(&entry).ok()? {
                         return None;
                     }
                 }

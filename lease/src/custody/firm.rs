@@ -15,7 +15,6 @@ pub const SEALED_ID_BITS: u32 = 47;
 
 /// A request of a server that gives early answers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum EarlyCommand {
     /// The server asks for firm custody, which ends only with its return or with the server's
     /// incarnation. A server that has the folder for reading asks again to get it for changes.

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    CATALOG_CHANGE_BYTES_MAX, CATALOG_SINCE, CatalogChange, CatalogKey, CatalogShares, Command, Entry, LogTime, Order, Settings,
-    ShareId, ShareSettings, State, VALUE_BYTES_MAX,
+    ActionEntry, CATALOG_CHANGE_BYTES_MAX, CATALOG_SINCE, CatalogChange, CatalogKey, CatalogShares, Command, LogTime, Order,
+    Settings, ShareId, ShareSettings, State, VALUE_BYTES_MAX,
 };
 
 fn enter(state: &mut State, command: Command) {
-    drop(state.apply(&Entry { at: LogTime::ZERO, request: None, command }));
+    drop(state.apply_action(&ActionEntry::new(LogTime::ZERO, None, command.into())));
 }
 
 fn table(level: u32) -> State {

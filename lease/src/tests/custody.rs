@@ -132,7 +132,7 @@ fn a_server_leaves_a_folder_alone_after_three_recalls() {
     for second in [0, 11, 12, 13] {
         assert_eq!(custodian.status(folder(), at(second)), FolderStatus::Borrowable);
         custodian.change(second, folder(), CustodyChange::Recalled, at(second));
-        custodian.admit(Sequence::new(second), &Command::Custody(CustodyCommand::Return(folder())));
+        custodian.admit(Sequence::new(second), &Command::Custody(CustodyCommand::Return(folder())).into());
         custodian.answered(Sequence::new(second), at(second), second, &Ok(Outcome::Noted));
     }
     assert_eq!(custodian.status(folder(), at(72)), FolderStatus::Unavailable);
@@ -142,7 +142,7 @@ fn a_server_leaves_a_folder_alone_after_three_recalls() {
 #[test]
 fn a_server_returns_a_folder_only_after_its_request_to_borrow_it_is_answered() {
     let mut custodian = Custodian::new(Duration::ZERO);
-    custodian.admit(Sequence::new(1), &borrow());
+    custodian.admit(Sequence::new(1), &borrow().into());
     custodian.change(1, folder(), CustodyChange::Recalled, Duration::ZERO);
     assert_eq!(custodian.actions(), []);
     custodian.answered(Sequence::new(1), Duration::ZERO, 2, &Err(Rejection::FileNotAvailable));

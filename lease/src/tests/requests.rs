@@ -40,7 +40,7 @@ fn answers_are_bounded() {
     let last = ANSWERS_PER_SERVER_MAX as u64 + 10;
     for sequence in 2..=last {
         let request = Some(request(sequence, 0));
-        let entry = crate::Entry { at: world.now, request, command: Command::Cancel { sequence: Sequence::new(1) } };
+        let entry = crate::ActionEntry::new(world.now, request, Command::Cancel { sequence: Sequence::new(1) }.into());
         // The whole check after each of so many entries would take minutes.
         drop(world.state.apply_unchecked(&entry));
     }

@@ -3,17 +3,17 @@
 use super::snapshot::records;
 use super::world::{TTL, World};
 use crate::levels::SEED_SINCE;
-use crate::{Command, Entry, Incarnation, LogTime, NoticeNumber, Request, RequestId, Sequence, State};
+use crate::{ActionEntry, Command, Incarnation, LogTime, NoticeNumber, Request, RequestId, Sequence, State};
 
 fn start(state: &mut State, server: u64, incarnation: u64) {
     let id = RequestId { incarnation: Incarnation::new(incarnation), ..World::id(server, 1) };
     let request = Some(Request { id, floor: Sequence::new(0), notices_seen: NoticeNumber::new(0) });
-    drop(state.apply(&Entry { at: LogTime::ZERO, request, command: Command::StartServer { ttl: TTL } }));
+    drop(state.apply_action(&ActionEntry::new(LogTime::ZERO, request, Command::StartServer { ttl: TTL }.into())));
 }
 
 fn started_at(incarnation: u64) -> State {
     let mut state = State::new();
-    drop(state.apply(&Entry { at: LogTime::ZERO, request: None, command: Command::RaiseRules { level: SEED_SINCE } }));
+    drop(state.apply_action(&ActionEntry::new(LogTime::ZERO, None, Command::RaiseRules { level: SEED_SINCE }.into())));
     assert!(!state.has_known_a_server());
     start(&mut state, 1, incarnation);
     state

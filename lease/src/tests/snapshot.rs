@@ -70,12 +70,12 @@ fn a_state_comes_back_in_any_order() {
         copy.check().unwrap();
     }
     let (now, at) = (world.now, world.now.after(Duration::from_secs(40)));
-    let goes_on = world.state.apply(&crate::Entry { at, request: None, command: Command::Tick });
+    let goes_on = world.state.apply_action(&crate::ActionEntry::new(at, None, Command::Tick.into()));
     assert!(goes_on.len() > 2, "the story is about something: {goes_on:?}");
     for copy in &mut copies {
         assert!(copy.take_touched().is_empty(), "nothing has changed yet");
         assert_eq!(copy.now(), now);
-        assert_eq!(copy.apply(&crate::Entry { at, request: None, command: Command::Tick }), goes_on);
+        assert_eq!(copy.apply_action(&crate::ActionEntry::new(at, None, Command::Tick.into())), goes_on);
         assert_eq!(copy.hash(), world.state.hash());
     }
 }
@@ -97,15 +97,15 @@ fn pieces_make_the_same_state() {
     let mut world = busy();
     let before = records(&world.state);
     let at = world.now.after(Duration::from_secs(40));
-    let tick = crate::Entry { at, request: None, command: Command::Tick };
+    let tick = crate::ActionEntry::new(at, None, Command::Tick.into());
     let mut copies: Vec<State> = [(1, 4), (2, 1), (3, 2), (7, 4), (before.len(), 3)]
         .map(|(pieces, threads)| State::assemble(share_out(&before, pieces), threads).unwrap())
         .into();
-    let goes_on = world.state.apply(&tick);
+    let goes_on = world.state.apply_action(&tick);
     for copy in &mut copies {
         copy.check().unwrap();
         assert_eq!(records(copy), before);
-        assert_eq!(copy.apply(&tick), goes_on);
+        assert_eq!(copy.apply_action(&tick), goes_on);
         assert_eq!(copy.hash(), world.state.hash());
     }
 }

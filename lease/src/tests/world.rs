@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::{
-    Access, ActionEntry, Caching, ClientGuid, Command, ConnectionId, Effect, Entry, Epoch, FileId, FileKey, Incarnation, LeaseKey,
+    Access, ActionEntry, Caching, ClientGuid, Command, ConnectionId, Effect, Epoch, FileId, FileKey, Incarnation, LeaseKey,
     LeaseRequest, LeaseRequestV2, LogTime, NoticeNumber, Open, Outcome, Rejection, Request, RequestId, Sequence, ServerId,
     SessionId, Settings, Share, ShareId, ShareSettings, State, VolumeId,
 };
@@ -70,7 +70,7 @@ impl World {
 
     /// Carries out an entry, and holds that the state survives being written and read.
     pub(super) fn apply(&mut self, request: Option<Request>, command: Command) -> Vec<Effect> {
-        let effects = self.state.apply(&Entry { at: self.now, request, command });
+        let effects = self.state.apply_action(&ActionEntry::new(self.now, request, command.into()));
         self.state.check().unwrap();
         effects
     }
@@ -99,7 +99,7 @@ impl World {
         *sequence += 1;
         let id = World::id(server, *sequence);
         let request = Request { id, floor: Sequence::new(0), notices_seen: NoticeNumber::new(0) };
-        self.state.apply_unchecked(&Entry { at: self.now, request: Some(request), command })
+        self.state.apply_unchecked(&ActionEntry::new(self.now, Some(request), command.into()))
     }
 
     /// What it comes to at once.
@@ -118,7 +118,7 @@ impl World {
         *sequence += 1;
         let id = World::id(server, *sequence);
         let request = Request { id, floor: Sequence::new(0), notices_seen: NoticeNumber::new(0) };
-        let effects = self.state.apply_unchecked(&Entry { at: self.now, request: Some(request), command });
+        let effects = self.state.apply_unchecked(&ActionEntry::new(self.now, Some(request), command.into()));
         assert_eq!(effects.last(), Some(&Effect::Parked { to: id }));
     }
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{
-    Access, ByteRange, Caching, ClientGuid, Command, ConnectionId, Disposition, Effect, Entry, Epoch, FileId, FileKey, Incarnation,
-    LeaseKey, LeaseRequest, LeaseRequestV2, Lock, LogTime, NoticeNumber, Open, OpenId, Operation, OplockLevel, Outcome, RangeLock,
-    Request, RequestId, Sequence, ServerId, SessionId, Share, State, VolumeId,
+    Access, ActionEntry, ByteRange, Caching, ClientGuid, Command, ConnectionId, Disposition, Effect, Epoch, FileId, FileKey,
+    Incarnation, LeaseKey, LeaseRequest, LeaseRequestV2, Lock, LogTime, NoticeNumber, Open, OpenId, Operation, OplockLevel,
+    Outcome, RangeLock, Request, RequestId, Sequence, ServerId, SessionId, Share, State, VolumeId,
 };
 
 use crate::Trouble;
@@ -238,7 +238,7 @@ impl Player {
             sequence: Sequence::new(self.sequence),
         };
         let request = Some(Request { id, floor: Sequence::new(0), notices_seen: NoticeNumber::new(0) });
-        (id, self.state.apply(&Entry { at: LogTime::ZERO, request, command }))
+        (id, self.state.apply_action(&ActionEntry::new(LogTime::ZERO, request, command.into())))
     }
 }
 

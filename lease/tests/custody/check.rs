@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lease::limits::UNRECORDED_MAX;
 use lease::{
-    Access, Action, ActionEntry, Command, CustodyCommand, EarlyCommand, Effect, Entry, FileId, FileKey, NoticeNumber, OpenId,
-    Operation, Outcome, Request, RequestId, Sequence, State,
+    Access, Action, ActionEntry, Command, CustodyCommand, EarlyCommand, Effect, FileId, FileKey, NoticeNumber, OpenId, Operation,
+    Outcome, Request, RequestId, Sequence, State,
 };
 
 use crate::server::Answer;
@@ -48,7 +48,7 @@ impl World {
         let (server, incarnation) = self.servers[server].life;
         let id = RequestId { server, incarnation, sequence: Sequence::new((1 << 32) + self.checker.sequences) };
         let request = Some(Request { id, floor: Sequence::default(), notices_seen: NoticeNumber::default() });
-        let effects = table.apply(&Entry { at: table.now(), request, command });
+        let effects = table.apply_action(&ActionEntry::new(table.now(), request, command.into()));
         assert!(
             !effects.iter().any(|effect| matches!(effect, Effect::Break(_) | Effect::OplockBreak(_))),
             "the log would break a lease"

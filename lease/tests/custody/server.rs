@@ -81,11 +81,7 @@ impl World {
         let (now, own) = (self.clock(), &mut self.servers[server]);
         own.sequences += 1;
         let sequence = Sequence::new(own.sequences);
-        let admitted = if let Action::Command(command) = &command {
-            own.custodian.admit(sequence, command)
-        } else {
-            matches!(&command, Action::Early(command) if own.custodian.admit_early(sequence, command))
-        };
+        let admitted = own.custodian.admit(sequence, &command);
         own.pending.insert(sequence, (command, now));
         if admitted {
             self.send(server, sequence);

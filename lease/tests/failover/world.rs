@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use lease::{
-    Action, ActionEntry, Break, ClientGuid, Command, CustodyChange, Effect, Entry, LogTime, NoticeNumber, Outcome, RULE_LEVEL,
-    Rejection, RequestId, Settings, ShareSettings, State,
+    Action, ActionEntry, Break, ClientGuid, Command, CustodyChange, Effect, LogTime, NoticeNumber, Outcome, RULE_LEVEL, Rejection,
+    RequestId, Settings, ShareSettings, State,
 };
 
 use crate::client::{AVAILABLE_SHARE, Client, Kind};
@@ -131,7 +131,7 @@ impl World {
     }
 
     fn order(&mut self, command: Command) {
-        let effects = self.state.apply(&Entry { at: LogTime::from_millis(self.now), request: None, command });
+        let effects = self.state.apply_action(&ActionEntry::new(LogTime::from_millis(self.now), None, command.into()));
         self.take_effects(effects);
     }
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use fuzz_input::Dice;
 use lease::{
-    ClientGuid, Command, ConnectionId, Effect, Entry, Incarnation, LogTime, NoticeNumber, Request, RequestId, Sequence, ServerId,
-    State,
+    ActionEntry, ClientGuid, Command, ConnectionId, Effect, Incarnation, LogTime, NoticeNumber, Request, RequestId, Sequence,
+    ServerId, State,
 };
 
 use super::entries::Author;
@@ -42,11 +42,11 @@ pub(crate) fn run(data: &[u8]) -> usize {
 }
 
 /// A server with a session of a client.
-fn start(server: u64) -> [Entry; 2] {
-    let entry = |sequence, command| {
+fn start(server: u64) -> [ActionEntry; 2] {
+    let entry = |sequence, command: Command| {
         let id = RequestId { server: ServerId::new(server), incarnation: Incarnation::new(1), sequence: Sequence::new(sequence) };
         let request = Some(Request { id, floor: Sequence::new(0), notices_seen: NoticeNumber::new(0) });
-        Entry { at: LogTime::ZERO, request, command }
+        ActionEntry::new(LogTime::ZERO, request, command.into())
     };
     let session = Command::StartSession {
         client: ClientGuid::from_u128(server.into()),

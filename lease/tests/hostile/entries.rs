@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use fuzz_input::Dice;
 use lease::{
-    Caching, ClientGuid, Command, ConnectionId, Effect, Entry, FileId, Incarnation, LeaseKey, LogTime, NfsClient, NoticeNumber,
-    OpenId, Outcome, Request, RequestId, Sequence, ServerId, SessionId, Settings, ShareId, ShareSettings, State, VolumeId,
+    ActionEntry, Caching, ClientGuid, Command, ConnectionId, Effect, FileId, Incarnation, LeaseKey, LogTime, NfsClient,
+    NoticeNumber, OpenId, Outcome, Request, RequestId, Sequence, ServerId, SessionId, Settings, ShareId, ShareSettings, State,
+    VolumeId,
 };
 
 use self::commands::{file, number};
@@ -25,14 +26,14 @@ const FAR: Duration = Duration::from_secs(400);
 /// Writes entries, and knows of those before as much as servers do.
 #[derive(Debug, Default)]
 pub(crate) struct Author {
-    entered: Vec<Entry>,
+    entered: Vec<ActionEntry>,
     /// Each with its server.
     sessions: Vec<(SessionId, ServerId)>,
 }
 
 impl Author {
     /// The next entry.
-    pub(crate) fn write(&mut self, dice: &mut Dice<'_>, state: &State) -> Entry {
+    pub(crate) fn write(&mut self, dice: &mut Dice<'_>, state: &State) -> ActionEntry {
         let kind = dice.byte();
         let again = if kind >= 250 { dice.any(&self.entered) } else { None };
         let entry = again.unwrap_or_else(|| {
@@ -44,7 +45,7 @@ impl Author {
             let own = command.is_internal();
             // Nobody's command of a server, and a server's of the cluster's own, are for once.
             let asked = own == dice.seldom();
-            Entry { at: when(dice, state), request: asked.then(|| self.request(server, dice, state)), command }
+            ActionEntry::new(when(dice, state), asked.then(|| self.request(server, dice, state)), command.into())
         });
         self.entered.push(entry.clone());
         entry

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{
-    Access, ByteRange, Caching, ClientGuid, Command, ConnectionId, Disposition, Effect, Entry, Epoch, FileId, FileKey, Incarnation,
-    LeaseKey, LeaseRequest, LeaseRequestV2, Lock, LockSequence, LogTime, NoticeNumber, Open, OpenId, Operation, OplockLevel,
-    RangeLock, Request, RequestId, Sequence, ServerId, SessionId, Settings, Share, ShareId, ShareSettings, Unlock, VolumeId,
+    Access, ActionEntry, ByteRange, Caching, ClientGuid, Command, ConnectionId, Disposition, Effect, Epoch, FileId, FileKey,
+    Incarnation, LeaseKey, LeaseRequest, LeaseRequestV2, Lock, LockSequence, LogTime, NoticeNumber, Open, OpenId, Operation,
+    OplockLevel, RangeLock, Request, RequestId, Sequence, ServerId, SessionId, Settings, Share, ShareId, ShareSettings, Unlock,
+    VolumeId,
 };
 
 use crate::model::Model;
@@ -98,7 +99,7 @@ impl Driver {
     }
 
     /// What a history begins with.
-    pub(crate) fn prologue(&mut self) -> Vec<Entry> {
+    pub(crate) fn prologue(&mut self) -> Vec<ActionEntry> {
         let mut entries = Vec::new();
         for server in 0..SERVERS {
             entries.push(self.entry(server, Command::StartServer { ttl: self.ttl }));
@@ -111,7 +112,7 @@ impl Driver {
     }
 
     /// The next entry, chosen by what there is in the model. None when the history is over.
-    pub(crate) fn next(&mut self, model: &Model) -> Option<Entry> {
+    pub(crate) fn next(&mut self, model: &Model) -> Option<ActionEntry> {
         if self.at >= LENGTH {
             return None;
         }
@@ -178,7 +179,7 @@ impl Driver {
         }
     }
 
-    fn entry(&mut self, server: u64, command: Command) -> Entry {
+    fn entry(&mut self, server: u64, command: Command) -> ActionEntry {
         let number = &mut self.next[index(server, 2)];
         *number += 1;
         let id = RequestId {
@@ -187,10 +188,10 @@ impl Driver {
             sequence: Sequence::new(*number),
         };
         let notices_seen = NoticeNumber::new(self.seen[index(server, 2)]);
-        Entry { at: self.at, request: Some(Request { id, floor: Sequence::new(0), notices_seen }), command }
+        ActionEntry::new(self.at, Some(Request { id, floor: Sequence::new(0), notices_seen }), command.into())
     }
 
-    fn open(&mut self, model: &Model) -> Entry {
+    fn open(&mut self, model: &Model) -> ActionEntry {
         let Some(session) = self.rng.pick(&model.sessions) else {
             let server = self.rng.below(SERVERS);
             return self.connect(server);
@@ -247,7 +248,7 @@ impl Driver {
         client(self.rng.below(self.clients))
     }
 
-    fn close(&mut self, model: &Model) -> Entry {
+    fn close(&mut self, model: &Model) -> ActionEntry {
         let Some(handle) = self.rng.pick(&model.handles.iter().collect::<Vec<_>>()) else { return self.open(model) };
         let (session, open) = self.almost((handle.session, handle.id));
         let server = server_of(model, handle.session);
@@ -255,7 +256,7 @@ impl Driver {
     }
 
     /// Mostly a file that is to be deleted, and mostly soon: while it is not, nobody gets at it.
-    fn deleted(&mut self, server: u64, model: &Model) -> Option<Entry> {
+    fn deleted(&mut self, server: u64, model: &Model) -> Option<ActionEntry> {
         let debt = self.rng.pick(&model.debts.iter().collect::<Vec<_>>());
         let file = match debt {
             Some(debt) if self.rng.percent(40) => debt.file.clone(),
@@ -265,7 +266,7 @@ impl Driver {
         Some(self.entry(server, Command::Deleted { file }))
     }
 
-    fn operate(&mut self, model: &Model) -> Entry {
+    fn operate(&mut self, model: &Model) -> ActionEntry {
         let Some(handle) = self.rng.pick(&model.handles.iter().collect::<Vec<_>>()) else { return self.open(model) };
         let (session, open) = self.almost((handle.session, handle.id));
         let operation = match self.rng.below(20) {
@@ -334,7 +335,7 @@ impl Driver {
         if self.rng.percent(30) { LockSequence::new(u32::try_from(bucket).ok()?, u32::try_from(number).ok()?) } else { None }
     }
 
-    fn lock(&mut self, model: &Model) -> Entry {
+    fn lock(&mut self, model: &Model) -> ActionEntry {
         let Some(handle) = self.rng.pick(&model.handles.iter().collect::<Vec<_>>()) else { return self.open(model) };
         let (session, open) = self.almost((handle.session, handle.id));
         let count = self.rng.pick(&[1, 1, 1, 1, 1, 2, 3, 0]).expect("there are some");
@@ -346,7 +347,7 @@ impl Driver {
     }
 
     /// Mostly what is locked.
-    fn unlock(&mut self, model: &Model) -> Entry {
+    fn unlock(&mut self, model: &Model) -> ActionEntry {
         let locked = self.rng.pick(&model.locked.iter().collect::<Vec<_>>());
         let open =
             locked.map(|locked| locked.open).or_else(|| self.rng.pick(&model.handles.iter().collect::<Vec<_>>()).map(|it| it.id));
@@ -375,7 +376,7 @@ impl Driver {
     }
 
     /// Mostly a break that runs, and mostly what it asks for.
-    fn acknowledge(&mut self, model: &Model) -> Entry {
+    fn acknowledge(&mut self, model: &Model) -> ActionEntry {
         let running: Vec<_> = model.leases.iter().filter(|lease| lease.breaking.is_some()).collect();
         let server = self.rng.below(SERVERS);
         if running.is_empty() && self.rng.percent(85) {
@@ -398,7 +399,7 @@ impl Driver {
     }
 
     /// Mostly a break that runs, and mostly what it asks for.
-    fn acknowledge_oplock(&mut self, model: &Model) -> Entry {
+    fn acknowledge_oplock(&mut self, model: &Model) -> ActionEntry {
         let running: Vec<_> = model.oplocks.iter().filter(|oplock| oplock.breaking.is_some()).collect();
         let any: Vec<_> = model.oplocks.iter().collect();
         let Some(oplock) = self.rng.pick(&running).or_else(|| self.rng.pick(&any).filter(|_| self.rng.percent(20))) else {
@@ -421,7 +422,7 @@ impl Driver {
         self.entry(server, Command::AcknowledgeOplock { session, open, level, generation })
     }
 
-    fn release(&mut self, model: &Model) -> Entry {
+    fn release(&mut self, model: &Model) -> ActionEntry {
         let (mut client, mut key) = (self.client(), self.key(0));
         if let Some(lease) = self.rng.pick(&model.leases.iter().collect::<Vec<_>>())
             && self.rng.percent(80)
@@ -432,7 +433,7 @@ impl Driver {
         self.entry(server, Command::Release { client, key })
     }
 
-    fn cancel(&mut self, model: &Model) -> Entry {
+    fn cancel(&mut self, model: &Model) -> ActionEntry {
         let waiting: Vec<RequestId> = model.queue.iter().map(|waiting| waiting.request).collect();
         let server = self.rng.below(SERVERS);
         match self.rng.pick(&waiting) {
@@ -446,23 +447,23 @@ impl Driver {
         }
     }
 
-    fn connect(&mut self, server: u64) -> Entry {
+    fn connect(&mut self, server: u64) -> ActionEntry {
         let client = self.rng.below(self.clients);
         self.entry(server, connect(client, server))
     }
 
-    fn log_off(&mut self, model: &Model) -> Entry {
+    fn log_off(&mut self, model: &Model) -> ActionEntry {
         let Some(session) = self.rng.pick(&model.sessions) else { return self.wait(model) };
         self.entry(session.on.server.get(), Command::EndSession { session: session.id })
     }
 
-    fn disconnect(&mut self, model: &Model) -> Entry {
+    fn disconnect(&mut self, model: &Model) -> ActionEntry {
         let Some(connection) = self.rng.pick(&model.connections) else { return self.wait(model) };
         self.entry(connection.server.get(), Command::Disconnect { connection: connection.number })
     }
 
     /// A server that is dead begins a new life now and then; one that lives renews it, mostly in time.
-    fn keep_alive(&mut self, server: u64, model: &Model) -> Option<Entry> {
+    fn keep_alive(&mut self, server: u64, model: &Model) -> Option<ActionEntry> {
         let known = model.servers.iter().find(|known| known.id == ServerId::new(server))?;
         let (dead, mortal) = (known.until.is_none(), self.ttl < TTL);
         let start = if dead { self.rng.percent(20) } else { mortal && self.rng.below(400) == 0 };
@@ -482,7 +483,7 @@ impl Driver {
     }
 
     /// A server could not send a break that runs.
-    fn undeliverable(&mut self, model: &Model) -> Entry {
+    fn undeliverable(&mut self, model: &Model) -> ActionEntry {
         let running: Vec<_> = model.leases.iter().filter(|lease| lease.breaking.is_some()).collect();
         let Some(lease) = self.rng.pick(&running) else { return self.open(model) };
         let known: Vec<_> = model.connections.iter().filter(|on| on.client == lease.client).collect();
@@ -491,7 +492,7 @@ impl Driver {
         self.entry(on.server.get(), Command::Undeliverable { connection: on.number, client, key, generation })
     }
 
-    fn configure(&mut self) -> Entry {
+    fn configure(&mut self) -> ActionEntry {
         let break_timeout = Duration::from_millis(self.rng.pick(&[1, 2_000, 35_000]).expect("there are some"));
         let timeouts_until_barred = u32::try_from(self.rng.below(4)).expect("small");
         let barred_for = Duration::from_millis(self.rng.pick(&[1, 10_000, 100_000]).expect("there are some"));
@@ -508,11 +509,11 @@ impl Driver {
             shares.insert(ShareId::new(share), share_settings);
         }
         let settings = Settings { break_timeout, timeouts_until_barred, barred_for, shares, ..Settings::default() };
-        Entry { at: self.at, request: None, command: Command::Configure(settings) }
+        ActionEntry::new(self.at, None, Command::Configure(settings).into())
     }
 
     /// Somebody who runs the cluster takes things in hand.
-    fn operator(&mut self, model: &Model) -> Entry {
+    fn operator(&mut self, model: &Model) -> ActionEntry {
         let command = match self.rng.pick(&model.leases.iter().collect::<Vec<_>>()) {
             Some(lease) if self.rng.percent(80) => {
                 let states = [Caching::None, Caching::R, Caching::RH, Caching::RW, Caching::RWH];
@@ -521,11 +522,11 @@ impl Driver {
             }
             _ => Command::Evict { client: self.client() },
         };
-        Entry { at: self.at, request: None, command }
+        ActionEntry::new(self.at, None, command.into())
     }
 
     /// An entry of a proposer whose clock is behind.
-    fn behind(&mut self) -> Entry {
+    fn behind(&mut self) -> ActionEntry {
         let now = self.at;
         self.at = LogTime::from_millis(now.as_millis().saturating_sub(self.rng.below(5_000)));
         let server = self.rng.below(SERVERS);
@@ -535,7 +536,7 @@ impl Driver {
     }
 
     /// Time passes: a moment, or up to the next deadline and not a millisecond beyond, or far.
-    fn wait(&mut self, model: &Model) -> Entry {
+    fn wait(&mut self, model: &Model) -> ActionEntry {
         let leases = model.leases.iter().filter_map(|lease| Some(lease.breaking?.ack_by));
         let deadline = leases.chain(model.oplocks.iter().filter_map(|oplock| Some(oplock.breaking?.ack_by))).min();
         let far = self.at.after(Duration::from_millis(self.rng.below(20_000)));
@@ -544,7 +545,7 @@ impl Driver {
             (1, Some(deadline)) => LogTime::from_millis(deadline.as_millis().saturating_sub(1)).max(self.at),
             _ => far,
         };
-        Entry { at: self.at, request: None, command: Command::Tick }
+        ActionEntry::new(self.at, None, Command::Tick.into())
     }
 }
 

@@ -23,9 +23,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{
-    Caching, ClientGuid, Command, ConnectionId, Effect, Entry, Epoch, FileId, FileKey, Generation, Incarnation, LeaseKey, Lock,
-    LogTime, NoticeNumber, Open, OpenId, Operation, OplockLevel, Outcome, Rejection, Request, RequestId, Route, ServerId,
-    SessionId, Settings, Share,
+    Action, ActionEntry, Caching, ClientGuid, Command, ConnectionId, Effect, Epoch, FileId, FileKey, Generation, Incarnation,
+    LeaseKey, Lock, LogTime, NoticeNumber, Open, OpenId, Operation, OplockLevel, Outcome, Rejection, Request, RequestId, Route,
+    ServerId, SessionId, Settings, Share,
 };
 
 pub(crate) use deletion::Debt;
@@ -247,12 +247,13 @@ impl Model {
     }
 
     /// What an entry leads to.
-    pub(crate) fn apply(&mut self, entry: &Entry) -> Vec<Effect> {
+    pub(crate) fn apply(&mut self, entry: &ActionEntry) -> Vec<Effect> {
+        let Action::Command(command) = &entry.action else { unreachable!("the driver gives only commands") };
         self.now = self.now.max(entry.at);
         self.expire();
         match entry.request {
-            Some(request) => self.ask(request, &entry.command),
-            None => self.unasked(&entry.command),
+            Some(request) => self.ask(request, command),
+            None => self.unasked(command),
         }
         self.forget_files();
         std::mem::take(&mut self.told)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use lease::{Command, Effect, Entry, FileId, OplockLevel, Outcome};
+use lease::{Action, ActionEntry, Command, Effect, FileId, OplockLevel, Outcome};
 
 use crate::driver::FOLDER;
 
@@ -15,7 +15,7 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    pub(crate) fn note(&mut self, effects: &[Effect], entry: &Entry) {
+    pub(crate) fn note(&mut self, effects: &[Effect], entry: &ActionEntry) {
         self.commands += 1;
         for effect in effects {
             let late = |to| entry.request.is_none_or(|request| request.id != to);
@@ -30,7 +30,7 @@ impl Tally {
                 Effect::FreeUse { .. } | Effect::FreeUseEnds { .. } | Effect::Custody { .. } => "free use".to_owned(),
                 Effect::OplockBreak(told) => {
                     let how = if told.ack_by.is_some() { "" } else { " at once" };
-                    let second = matches!(entry.command, Command::AcknowledgeOplock { .. });
+                    let second = matches!(entry.action, Action::Command(Command::AcknowledgeOplock { .. }));
                     format!("break oplock to {:?}{how}{}", told.into, if second { ", as a second stage" } else { "" })
                 }
                 Effect::Break(told) => {

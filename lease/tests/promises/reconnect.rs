@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use lease::{
-    Access, Caching, ClientGuid, Command, ConnectionId, CreateGuid, DurableRequest, Effect, Entry, FileId, FileKey, FreeUse,
+    Access, ActionEntry, Caching, ClientGuid, Command, ConnectionId, CreateGuid, DurableRequest, Effect, FileId, FileKey, FreeUse,
     Incarnation, LeaseKey, LeaseRequest, LogTime, NoticeNumber, Open, Operation, Outcome, PROMISES_SINCE, Reconnect, Request,
     RequestId, Sequence, ServerId, SessionId, Share, State, Subject, VolumeId,
 };
@@ -20,7 +20,7 @@ impl Table {
         let id =
             RequestId { server: ServerId::new(server), incarnation: Incarnation::new(1), sequence: Sequence::new(self.sequence) };
         let request = Some(Request { id, floor: Sequence::new(1), notices_seen: NoticeNumber::new(0) });
-        self.state.apply(&Entry { at: LogTime::ZERO, request, command })
+        self.state.apply_action(&ActionEntry::new(LogTime::ZERO, request, command.into()))
     }
 
     fn outcome(&mut self, server: u64, command: Command) -> Outcome {
@@ -43,7 +43,7 @@ impl Table {
 #[test]
 fn the_new_server_recalls_the_promise_before_it_writes() {
     let mut table = Table::default();
-    drop(table.state.apply(&Entry { at: LogTime::ZERO, request: None, command: Command::RaiseRules { level: PROMISES_SINCE } }));
+    drop(table.state.apply_action(&ActionEntry::new(LogTime::ZERO, None, Command::RaiseRules { level: PROMISES_SINCE }.into())));
     let (first, second) = (table.start(1), table.start(2));
     let file = FileKey { volume: VolumeId::new(1), file: FileId::from_u128(1), stream: None };
     let (create_guid, lease) =

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::{Command, Entry, LogTime, RULE_LEVEL, Request, State, Subject};
+use lease::{ActionEntry, Command, LogTime, RULE_LEVEL, Request, State, Subject};
 
 use crate::rng::Rng;
 use crate::server::Server;
@@ -159,8 +159,8 @@ impl World {
     }
 
     fn apply(&mut self, request: Option<Request>, command: Command) {
-        let entry = Entry { at: LogTime::from_millis(self.log_time), request, command };
-        let effects = self.table.apply(&entry);
+        let entry = ActionEntry::new(LogTime::from_millis(self.log_time), request, command.into());
+        let effects = self.table.apply_action(&entry);
         if self.is_traced {
             #[expect(clippy::print_stdout, reason = "the run of one seed shows its log")]
             {

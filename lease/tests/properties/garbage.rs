@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{
-    Access, ByteRange, Caching, ClientGuid, Command, ConnectionId, Disposition, Entry, Epoch, FileId, FileKey, Generation,
+    Access, ActionEntry, ByteRange, Caching, ClientGuid, Command, ConnectionId, Disposition, Epoch, FileId, FileKey, Generation,
     Incarnation, LeaseKey, LeaseRequest, LeaseRequestV2, Lock, LockSequence, LogTime, NoticeNumber, Open, OpenId, Operation,
     OplockLevel, RULE_LEVEL, RangeLock, Reconnect, Request, RequestId, Sequence, ServerId, SessionId, Share, State, Unlock,
     VolumeId,
@@ -204,7 +204,7 @@ fn command() -> BoxedStrategy<Command> {
     .boxed()
 }
 
-fn entry() -> BoxedStrategy<Entry> {
+fn entry() -> BoxedStrategy<ActionEntry> {
     // A leap of time ends every life: rarely, or there would be nothing left to look at.
     let at = prop_oneof![500 => 0..60_000_u64, 1 => any::<u64>()];
     let sequence = || prop_oneof![12 => 0..100_000_u64, 2 => 0..20_u64, 1 => any::<u64>()];
@@ -242,13 +242,13 @@ fn entry() -> BoxedStrategy<Entry> {
             if own && command.is_internal() {
                 request = None;
             }
-            Entry { at: LogTime::from_millis(at), request, command }
+            ActionEntry::new(LogTime::from_millis(at), request, command.into())
         })
         .boxed()
 }
 
 /// The servers and sessions that the small numbers name, so that not everything is refused at the door.
-fn beginning() -> Vec<Entry> {
+fn beginning() -> Vec<ActionEntry> {
     let request = |server: u64, sequence: u64| {
         Some(Request {
             id: RequestId { server: ServerId::new(server), incarnation: Incarnation::new(1), sequence: Sequence::new(sequence) },
@@ -259,7 +259,7 @@ fn beginning() -> Vec<Entry> {
     let mut entries = Vec::new();
     for server in 0..3 {
         let ttl = Duration::from_secs(600);
-        entries.push(Entry { at: LogTime::ZERO, request: request(server, 1000), command: Command::StartServer { ttl } });
+        entries.push(ActionEntry::new(LogTime::ZERO, request(server, 1000), Command::StartServer { ttl }.into()));
         let command = Command::StartSession {
             client: ClientGuid::from_u128(u128::from(server)),
             connection: ConnectionId::new(server),
@@ -267,7 +267,7 @@ fn beginning() -> Vec<Entry> {
             previous: None,
             id: None,
         };
-        entries.push(Entry { at: LogTime::ZERO, request: request(server, 1001), command });
+        entries.push(ActionEntry::new(LogTime::ZERO, request(server, 1001), command.into()));
     }
     entries
 }
@@ -323,7 +323,7 @@ fn nothing_is_too_odd() {
         for entry in beginning().iter().chain(entries) {
             let effects = applier.apply(&mut state, entry);
             seen.note(&effects);
-            assert_eq!(twin.apply(entry), effects);
+            assert_eq!(twin.apply_action(entry), effects);
             assert_eq!(twin.hash(), state.hash());
             for server in state.servers().map(|server| (server.id, server.incarnation)).collect::<Vec<_>>() {
                 assert_eq!(twin.outstanding(server.0, server.1), state.outstanding(server.0, server.1));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lease::limits::{ANSWERS_PER_SERVER_MAX, SERVERS_MAX, SESSIONS_PER_SERVER_MAX};
 use lease::{
-    ClientGuid, Command, ConnectionId, Effect, Entry, Incarnation, Limit, LogTime, NoticeNumber, Outcome, Rejection, Request,
+    ActionEntry, ClientGuid, Command, ConnectionId, Effect, Incarnation, Limit, LogTime, NoticeNumber, Outcome, Rejection, Request,
     RequestId, Sequence, ServerId, State,
 };
 
@@ -15,7 +15,7 @@ fn ask(state: &mut State, server: u64, sequence: usize, command: Command) -> Res
     let sequence = Sequence::new(sequence as u64);
     let id = RequestId { server: ServerId::new(server), incarnation: Incarnation::new(1), sequence };
     let request = Request { id, floor: Sequence::new(0), notices_seen: NoticeNumber::new(0) };
-    let effects = state.apply(&Entry { at: LogTime::ZERO, request: Some(request), command });
+    let effects = state.apply_action(&ActionEntry::new(LogTime::ZERO, Some(request), command.into()));
     match effects.into_iter().last() {
         Some(Effect::Reply { to, outcome }) if to == id => outcome,
         other => panic!("{id} is answered: {other:?}"),

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use lease::{
-    Access, Caching, ClientGuid, Command, ConnectionId, Disposition, Effect, Entry, Epoch, FileId, FileKey, Incarnation, LeaseKey,
-    LeaseRequest, LeaseRequestV2, LogTime, NoticeNumber, Open, Outcome, Rejection, Request, RequestId, Sequence, ServerId,
-    SessionId, Share, State, VolumeId,
+    Access, ActionEntry, Caching, ClientGuid, Command, ConnectionId, Disposition, Effect, Epoch, FileId, FileKey, Incarnation,
+    LeaseKey, LeaseRequest, LeaseRequestV2, LogTime, NoticeNumber, Open, Outcome, Rejection, Request, RequestId, Sequence,
+    ServerId, SessionId, Share, State, VolumeId,
 };
 
 const ALL: [Caching; 5] = [Caching::None, Caching::R, Caching::RH, Caching::RW, Caching::RWH];
@@ -46,7 +46,7 @@ impl Table {
         let id = RequestId { server: ServerId::new(1), incarnation: Incarnation::new(1), sequence: Sequence::new(self.next) };
         self.next += 1;
         let request = Request { id, floor: Sequence::new(0), notices_seen: NoticeNumber::new(0) };
-        self.state.apply(&Entry { at: LogTime::ZERO, request: Some(request), command })
+        self.state.apply_action(&ActionEntry::new(LogTime::ZERO, Some(request), command.into()))
     }
 
     fn session(&mut self, client: u128) -> SessionId {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lease::{
-    ByteRange, Caching, Command, ConnectionId, Effect, Entry, FileId, FileKey, Generation, Incarnation, LockInfo, LockOwner,
+    ActionEntry, ByteRange, Caching, Command, ConnectionId, Effect, FileId, FileKey, Generation, Incarnation, LockInfo, LockOwner,
     LogTime, NfsClient, NfsOwner, NoticeNumber, Open, OpenId, Operation, Outcome, RangeLock, Rejection, Request, RequestId, Route,
     Sequence, ServerId, SessionId, Settings, State, VolumeId,
 };
@@ -83,7 +83,7 @@ struct Play {
     seats: Vec<Seat>,
     deaf: Vec<Route>,
     about: BTreeMap<RequestId, About>,
-    entries: BTreeMap<RequestId, Entry>,
+    entries: BTreeMap<RequestId, ActionEntry>,
     /// The last word on each request.
     words: BTreeMap<RequestId, Effect>,
     beliefs: Beliefs,
@@ -135,7 +135,7 @@ fn directory_of(number: u8) -> Option<FileId> {
 
 impl Play {
     /// Applies an entry, learns from it, and checks everything.
-    fn enter(&mut self, entry: &Entry) -> Vec<Effect> {
+    fn enter(&mut self, entry: &ActionEntry) -> Vec<Effect> {
         let before = self.state.now();
         self.locks_before.clone_from(&self.beliefs.locks);
         self.opens_before = self.beliefs.opens.keys().copied().collect();
@@ -188,7 +188,7 @@ impl Play {
     /// Enters a command of the cluster itself.
     fn unasked(&mut self, command: Command) {
         let at = self.stamp();
-        self.enter(&Entry { at, request: None, command });
+        self.enter(&ActionEntry::new(at, None, command.into()));
     }
 
     fn act(&mut self, action: &Action) {

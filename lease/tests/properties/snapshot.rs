@@ -1,6 +1,6 @@
 //! What every table has to satisfy, however it came about.
 
-use lease::{Effect, Entry, Group, Record, State};
+use lease::{ActionEntry, Effect, Group, Record, State};
 
 /// Every record of the table.
 fn records(state: &State) -> Vec<Record> {
@@ -67,22 +67,22 @@ pub(crate) struct Applier {
 
 impl Applier {
     /// What came of the entry; the follower has to agree in everything.
-    pub(crate) fn apply(&mut self, state: &mut State, entry: &Entry) -> Vec<Effect> {
+    pub(crate) fn apply(&mut self, state: &mut State, entry: &ActionEntry) -> Vec<Effect> {
         self.entries += 1;
         if self.entries.is_multiple_of(RESTORE_EVERY) {
             self.follower = round_trip(state);
             self.checkpoint.follow(state);
         }
         let effects = apply(state, entry);
-        assert_eq!(self.follower.apply(entry), effects, "a restored table answers as the one that never stopped");
+        assert_eq!(self.follower.apply_action(entry), effects, "a restored table answers as the one that never stopped");
         assert_eq!(self.follower.hash(), state.hash(), "a restored table ends as the one that never stopped");
         effects
     }
 }
 
-fn apply(state: &mut State, entry: &Entry) -> Vec<Effect> {
+fn apply(state: &mut State, entry: &ActionEntry) -> Vec<Effect> {
     let before = state.violations();
-    let effects = state.apply(entry);
+    let effects = state.apply_action(entry);
     state.check().expect("every invariant holds");
     // Up to level 6 the table counts two cases of free use beside NFS, as older versions do. Any other violation has panicked in `apply`.
     assert!(state.rule_level() <= 6 || state.violations() == before, "no invariant is broken");

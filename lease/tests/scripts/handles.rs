@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{
-    AppInstance, AppInstanceId, AppInstanceVersion, Command, CreateGuid, DurableRequest, Effect, LeaseRequest, LeaseRequestV2,
-    Open, OpenId, Outcome, Reconnect,
+    Action, AppInstance, AppInstanceId, AppInstanceVersion, Command, CreateGuid, DurableRequest, Effect, LeaseRequest,
+    LeaseRequestV2, Open, OpenId, Outcome, Reconnect,
 };
 
 use crate::args::Seconds;
@@ -75,7 +75,8 @@ impl Player {
             unreachable!("only reconnects come here")
         };
         let (_, _, open) = self.world.handle(handle)?;
-        let Command::Open(Open { file: opened, lease: leased, durable, .. }) = self.world.opening(handle)?.command else {
+        let Action::Command(Command::Open(Open { file: opened, lease: leased, durable, .. })) = self.world.opening(handle)?.action
+        else {
             return Err("a handle is opened by an open".into());
         };
         let (own_guid, own_persistent) = match durable {

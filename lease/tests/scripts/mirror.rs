@@ -1,6 +1,6 @@
 //! A second table that is carried from entry to entry as a snapshot only: what a node would hold that is restored after every entry.
 
-use lease::{Effect, Entry, Record, State, View};
+use lease::{ActionEntry, Effect, Record, State, View};
 
 /// The records of the table after the last entry.
 #[derive(Debug, Default)]
@@ -10,10 +10,10 @@ pub(crate) struct Mirror {
 
 impl Mirror {
     /// Applies the entry to the restored table, which has to answer and to end as `state` did.
-    pub(crate) fn follow(&mut self, state: &State, entry: &Entry, effects: &[Effect]) {
+    pub(crate) fn follow(&mut self, state: &State, entry: &ActionEntry, effects: &[Effect]) {
         state.check().expect("every invariant holds");
         let mut restored = if self.records.is_empty() { State::new() } else { restore(&self.records) };
-        assert_eq!(restored.apply(entry), effects, "a restored table answers as the one that never stopped");
+        assert_eq!(restored.apply_action(entry), effects, "a restored table answers as the one that never stopped");
         self.records = records(&state.view());
         assert_eq!(records(&restored.view()), self.records, "a restored table ends as the one that never stopped");
         assert_eq!(restored.hash(), state.hash());

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use goldenscript::Context;
 use lease::{
-    Command, Entry, Generation, Incarnation, LeaseRequest, LeaseRequestV2, Lock, Open, Operation, RangeLock, ShareId,
+    ActionEntry, Command, Generation, Incarnation, LeaseRequest, LeaseRequestV2, Lock, Open, Operation, RangeLock, ShareId,
     ShareSettings, Unlock,
 };
 
@@ -27,7 +27,7 @@ pub(crate) struct Player {
     rules: u32,
     pub(crate) world: World,
     /// The last entry of each name that may wait and is no open, and the server that asked.
-    pub(crate) waiting: BTreeMap<String, (Server, Entry)>,
+    pub(crate) waiting: BTreeMap<String, (Server, ActionEntry)>,
 }
 
 impl goldenscript::Runner for Player {

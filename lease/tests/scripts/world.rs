@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{
-    Break, Command, ConnectionId, Effect, Entry, FileId, FileKey, Incarnation, LockOwner, LogTime, NoticeNumber, OpenId,
+    ActionEntry, Break, Command, ConnectionId, Effect, FileId, FileKey, Incarnation, LockOwner, LogTime, NoticeNumber, OpenId,
     OplockBreak, Outcome, Rejection, Request, RequestId, Route, Sequence, ServerId, SessionId, State, VolumeId,
 };
 
@@ -58,7 +58,7 @@ struct Chair {
 struct Handle {
     seat: Seat,
     session: SessionId,
-    entry: Entry,
+    entry: ActionEntry,
     open: Option<OpenId>,
 }
 
@@ -75,7 +75,7 @@ pub(crate) struct World {
     files: Vec<String>,
     handles: BTreeMap<String, Handle>,
     about: BTreeMap<RequestId, About>,
-    last: Option<Entry>,
+    last: Option<ActionEntry>,
     /// The life that the script's prefix speaks for.
     pub(crate) speaks_for: Option<Incarnation>,
 }
@@ -93,7 +93,7 @@ impl World {
         let notices_seen = life.told;
         let id = RequestId { server: server.id(), incarnation: self.speaks_for.unwrap_or(life.incarnation), sequence };
         self.about.insert(id, about);
-        let entry = Entry { at: self.clock, request: Some(Request { id, floor, notices_seen }), command };
+        let entry = ActionEntry::new(self.clock, Some(Request { id, floor, notices_seen }), command.into());
         self.last = Some(entry.clone());
         self.enter(&entry)
     }
@@ -105,13 +105,13 @@ impl World {
 
     /// Enters a command of the cluster itself.
     pub(crate) fn unasked(&mut self, command: Command) -> Vec<Effect> {
-        let entry = Entry { at: self.clock, request: None, command };
+        let entry = ActionEntry::new(self.clock, None, command.into());
         self.enter(&entry)
     }
 
     /// Applies the entry here and to the mirror, and learns the names of what it brought.
-    pub(crate) fn enter(&mut self, entry: &Entry) -> Vec<Effect> {
-        let effects = self.state.apply(entry);
+    pub(crate) fn enter(&mut self, entry: &ActionEntry) -> Vec<Effect> {
+        let effects = self.state.apply_action(entry);
         if !self.crowded {
             self.mirror.follow(&self.state, entry, &effects);
         }
@@ -266,7 +266,7 @@ impl World {
     pub(crate) fn open(&mut self, seat: Seat, open: lease::Open) -> Vec<Effect> {
         let name = format!("h{}", self.handles.len() + 1);
         let session = open.session;
-        let entry = Entry { at: self.clock, request: None, command: Command::Open(open.clone()) };
+        let entry = ActionEntry::new(self.clock, None, Command::Open(open.clone()).into());
         self.handles.insert(name.clone(), Handle { seat, session, entry, open: None });
         let effects = self.request(seat.server, Command::Open(open), About::Open(name.clone()));
         let entry = self.last.clone().expect("just entered");
@@ -288,7 +288,7 @@ impl World {
     }
 
     /// The entry that opened the handle.
-    pub(crate) fn opening(&self, name: &str) -> Result<Entry, String> {
+    pub(crate) fn opening(&self, name: &str) -> Result<ActionEntry, String> {
         self.handles.get(name).map(|handle| handle.entry.clone()).ok_or_else(|| format!("there is no handle '{name}'"))
     }
 
@@ -299,7 +299,7 @@ impl World {
     }
 
     /// The last request of the script.
-    pub(crate) fn last_request(&self) -> Result<Entry, String> {
+    pub(crate) fn last_request(&self) -> Result<ActionEntry, String> {
         self.last.clone().ok_or_else(|| "there was no request yet".to_owned())
     }
 

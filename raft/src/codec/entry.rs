@@ -3,7 +3,6 @@
 //! The messages are separate from the domain types and carry a version. A committed batch that a node cannot read in full stops
 //! that node: skipping a part of it would make its table differ from the others.
 
-mod action;
 mod address;
 mod command;
 mod custody;
@@ -19,16 +18,10 @@ mod settings;
 mod tests;
 
 use bytes::{Buf, Bytes, BytesMut};
-use lease::{ActionEntry, Entry, Order};
+use lease::{ActionEntry, Order};
 use prost::Message;
 
-pub use command::CommandRecord;
-pub use lock::{LockRecord, RangeRecord};
-pub use open::OpenRecord;
-pub use operation::OperateRecord;
-pub use record::{EntryRecord, RequestRecord};
-
-use self::action::ActionRecord;
+use self::record::EntryRecord;
 use super::{CodecError, has_at_most};
 use crate::types::Batch;
 
@@ -58,7 +51,9 @@ pub struct Decoded {
     /// What to compare before the entries are applied.
     pub check: Option<Check>,
     /// The entries, in order.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<ActionEntry>,
+    /// The order that it has instead of entries.
+    pub order: Option<Order>,
 }
 
 /// The head of a batch, as it is written; the entries follow as elements of field 3.
@@ -80,7 +75,7 @@ struct BatchRecord {
     #[prost(message, optional, tag = "2")]
     check: Option<CheckRecord>,
     #[prost(message, repeated, tag = "3")]
-    entries: Vec<ActionRecord>,
+    entries: Vec<EntryRecord>,
     #[prost(bytes = "bytes", optional, tag = "4")]
     order: Option<Bytes>,
 }
@@ -119,19 +114,8 @@ impl BatchWriter {
     ///
     /// # Errors
     /// [`CodecError::TooLarge`] if the entry alone is larger than [`ENTRY_BYTES_MAX`]: it fits in no batch.
-    pub fn push(&mut self, entry: &Entry) -> Result<bool, CodecError> {
-        self.push_record(&EntryRecord::from(entry))
-    }
-
-    /// The same for an entry with any action.
-    ///
-    /// # Errors
-    /// As [`push`](BatchWriter::push).
-    pub fn push_action(&mut self, entry: &ActionEntry) -> Result<bool, CodecError> {
-        self.push_record(&ActionRecord::try_from(entry)?)
-    }
-
-    fn push_record(&mut self, record: &impl Message) -> Result<bool, CodecError> {
+    pub fn push(&mut self, entry: &ActionEntry) -> Result<bool, CodecError> {
+        let record = EntryRecord::from(entry);
         let len = record.encoded_len();
         if len > ENTRY_BYTES_MAX {
             return Err(CodecError::TooLarge { what: "entry", bytes: len, limit: ENTRY_BYTES_MAX });
@@ -140,7 +124,7 @@ impl BatchWriter {
         if self.entries == BATCH_ENTRIES_MAX || self.bytes.len() + len + 8 > BATCH_BYTES_MAX {
             return Ok(false);
         }
-        prost::encoding::message::encode(ENTRIES_TAG, record, &mut self.bytes);
+        prost::encoding::message::encode(ENTRIES_TAG, &record, &mut self.bytes);
         self.entries += 1;
         Ok(true)
     }
@@ -162,31 +146,11 @@ pub(crate) fn order_batch(order: Order) -> Batch {
     Batch(record.encode_to_vec().into())
 }
 
-/// Reads the entries of a batch back that have a [`lease::Command`]. [`decode_actions`] also gives the others. A batch with an [`Order`] has none.
+/// Reads a batch back.
 ///
 /// # Errors
 /// What is wrong with it. If it is committed, the node has to stop.
 pub fn decode_batch(batch: &Batch) -> Result<Decoded, CodecError> {
-    let Contents { check, entries, .. } = decode_all(batch)?;
-    Ok(Decoded { check, entries: entries.into_iter().filter_map(|entry| entry.into_entry().ok()).collect() })
-}
-
-/// Reads all entries of a batch back.
-///
-/// # Errors
-/// As [`decode_batch`].
-pub fn decode_actions(batch: &Batch) -> Result<Vec<ActionEntry>, CodecError> {
-    decode_all(batch).map(|contents| contents.entries)
-}
-
-/// All that a batch can carry.
-pub(crate) struct Contents {
-    pub(crate) check: Option<Check>,
-    pub(crate) entries: Vec<ActionEntry>,
-    pub(crate) order: Option<Order>,
-}
-
-pub(crate) fn decode_all(batch: &Batch) -> Result<Contents, CodecError> {
     let bytes = batch.0.clone();
     if bytes.remaining() > BATCH_BYTES_MAX {
         return Err(CodecError::TooLarge { what: "batch", bytes: bytes.remaining(), limit: BATCH_BYTES_MAX });
@@ -202,7 +166,7 @@ pub(crate) fn decode_all(batch: &Batch) -> Result<Contents, CodecError> {
     let check = check.map(Check::try_from).transpose()?;
     let entries = entries.into_iter().map(ActionEntry::try_from).collect::<Result<_, _>>()?;
     let order = order.map(|bytes| Order::from_bytes(&bytes).ok_or(CodecError::Missing("order"))).transpose()?;
-    Ok(Contents { check, entries, order })
+    Ok(Decoded { check, entries, order })
 }
 
 impl TryFrom<CheckRecord> for Check {

@@ -8,7 +8,7 @@ use openraft::EntryPayload;
 use openraft::storage::EntryResponder;
 
 use super::Machine;
-use crate::codec::entry::{Contents, decode_all};
+use crate::codec::entry::{Decoded, decode_batch};
 use crate::host::Applied;
 use crate::progress::Progress;
 use crate::trace::Timer;
@@ -66,7 +66,7 @@ impl Machine {
     }
 
     fn apply_batch(&mut self, id: &LogId, batch: &Batch) -> Result<(), io::Error> {
-        let Contents { check, entries, order } = decode_all(batch).map_err(|error| {
+        let Decoded { check, entries, order } = decode_batch(batch).map_err(|error| {
             let what = format!("this version cannot read the committed entry {id}, and must not skip it: {error}");
             io::Error::new(io::ErrorKind::InvalidData, what)
         })?;
@@ -76,7 +76,7 @@ impl Machine {
         let before = self.state.now();
         for entry in entries {
             let (timer, request) = (Timer::start(), entry.request);
-            let effects = self.apply_action(entry);
+            let effects = self.apply_action(&entry);
             if let Some(request) = request {
                 timer.stop("apply", &request.id, Some(id.index));
             }
@@ -116,17 +116,14 @@ impl Machine {
         });
     }
 
-    fn apply_action(&mut self, entry: ActionEntry) -> Vec<Effect> {
+    fn apply_action(&mut self, entry: &ActionEntry) -> Vec<Effect> {
         let deleting = self.state.deleting();
-        let effects = self.state.apply_action(&entry);
+        let effects = self.state.apply_action(entry);
         // The followers have to hear of a mark that is taken off, too.
         let disposes = matches!(entry.action, Action::Command(Command::Operate { operation: Operation::Dispose { .. }, .. }));
         self.pace.applied(&effects, self.state.deleting().saturating_sub(deleting) + usize::from(disposes));
         if let Some(observer) = &self.observer {
-            match entry.into_entry() {
-                Ok(entry) => observer.carried_out(&entry, &effects, &self.state),
-                Err(entry) => observer.carried_out_action(&entry, &effects, &self.state),
-            }
+            observer.carried_out(entry, &effects, &self.state);
         }
         effects
     }
@@ -166,6 +163,6 @@ impl Machine {
     /// Changes the state behind the log's back, as a bad memory chip or a wrong `apply` would.
     pub(crate) fn spoil(&mut self) {
         let settings = lease::Settings { timeouts_until_barred: 77, ..lease::Settings::default() };
-        drop(self.state.apply(&lease::Entry { at: self.state.now(), request: None, command: Command::Configure(settings) }));
+        drop(self.state.apply_action(&ActionEntry::new(self.state.now(), None, Command::Configure(settings).into())));
     }
 }

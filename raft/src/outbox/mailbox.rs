@@ -151,13 +151,7 @@ impl Attachment {
         Reporter { mailbox: Arc::clone(&self.mailbox) }
     }
 
-    /// Waits for deliveries and takes all that are there, in order. `None` once the attachment is cut off, by a newer one of the same
-    /// server or by the end of the node. Cancel safe. For one reader.
-    pub async fn recv(&self) -> Option<Vec<Delivery>> {
-        self.next().await.ok()
-    }
-
-    /// Like [`recv`](Attachment::recv), and says why the attachment has ended.
+    /// Waits for deliveries and takes all that are there, in order. Cancel safe. For one reader.
     ///
     /// # Errors
     /// Why the attachment has ended; the node it was of delivers nothing more through it.

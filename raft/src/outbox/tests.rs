@@ -150,9 +150,9 @@ async fn a_mailbox_hands_over_everything_at_once_and_in_order() {
     let (mailbox, attachment, _refills) = mailbox(8);
     assert!(mailbox.put(delivery(1)) && mailbox.put(delivery(2)));
     mailbox.wake();
-    assert_eq!(attachment.recv().await, Some(vec![delivery(0), delivery(1), delivery(2)]));
+    assert_eq!(attachment.next().await, Ok(vec![delivery(0), delivery(1), delivery(2)]));
     attachment.reporter().unavailable(id(9), Unavailable::NoQuorum);
-    assert_eq!(attachment.recv().await, Some(vec![Delivery::Unavailable { to: id(9), why: Unavailable::NoQuorum }]));
+    assert_eq!(attachment.next().await, Ok(vec![Delivery::Unavailable { to: id(9), why: Unavailable::NoQuorum }]));
     mailbox.end(Detached::Superseded);
     assert_eq!(attachment.next().await, Err(Detached::Superseded));
     assert!(!mailbox.put(delivery(3)), "nobody is there to read it");
@@ -167,33 +167,33 @@ async fn a_mailbox_that_overflows_asks_for_what_is_owed_when_it_is_empty() {
     }
     mailbox.wake();
     // The effects are gone; what cannot be derived from the state is not.
-    assert_eq!(attachment.recv().await, Some(vec![Delivery::Unavailable { to: id(9), why: Unavailable::NoQuorum }]));
+    assert_eq!(attachment.next().await, Ok(vec![Delivery::Unavailable { to: id(9), why: Unavailable::NoQuorum }]));
     // A reader that gives up and comes back asks only once.
     for _ in 0..3 {
-        assert!(tokio::time::timeout(std::time::Duration::ZERO, attachment.recv()).await.is_err());
+        assert!(tokio::time::timeout(std::time::Duration::ZERO, attachment.next()).await.is_err());
     }
     let refill = refills.recv().await.unwrap();
     assert_eq!((refill.server, refill.incarnation), (SERVER, LIFE));
     assert!(mailbox.put(delivery(10)), "it is still marked");
     refill.mailbox.refill(vec![delivery(11), delivery(12)]);
-    assert_eq!(attachment.recv().await, Some(vec![delivery(11), delivery(12)]));
+    assert_eq!(attachment.next().await, Ok(vec![delivery(11), delivery(12)]));
     assert!(refills.try_recv().is_err());
     // From here on effects come as before.
     assert!(mailbox.put(delivery(13)));
     mailbox.wake();
-    assert_eq!(attachment.recv().await, Some(vec![delivery(13)]));
+    assert_eq!(attachment.next().await, Ok(vec![delivery(13)]));
 }
 
 #[tokio::test]
 async fn a_mailbox_full_of_what_was_given_up_is_emptied_too() {
     let (mailbox, attachment, _refills) = mailbox(2);
-    attachment.recv().await;
+    attachment.next().await.unwrap();
     let reporter = attachment.reporter();
     for sequence in 0..5 {
         reporter.unavailable(id(sequence), Unavailable::NoLeader);
     }
     // The third and the fifth found the mailbox full and emptied it.
-    assert_eq!(attachment.recv().await, Some(vec![Delivery::Unavailable { to: id(4), why: Unavailable::NoLeader }]));
+    assert_eq!(attachment.next().await, Ok(vec![Delivery::Unavailable { to: id(4), why: Unavailable::NoLeader }]));
     assert!(!mailbox.is_abandoned());
     drop(attachment);
     assert!(mailbox.is_abandoned());

@@ -254,7 +254,7 @@ impl Task {
             let Some(pending) = self.table.get_mut(&id) else { continue };
             // The leader stamps it.
             let entry = ActionEntry::new(LogTime::ZERO, Some(pending.tracked.request), pending.tracked.action.clone());
-            match batch.push_action(&entry) {
+            match batch.push(&entry) {
                 Ok(true) => {
                     pending.sent(self.routing.repeat_after);
                     pending.queued = false;

@@ -265,7 +265,7 @@ impl TestServer {
     pub fn propose(&self, node: &Coordinator, command: Command) -> Result<RequestId, Unavailable> {
         let request = self.request();
         let reporter = self.attachment.as_ref().expect("the server is attached").reporter();
-        node.propose(&reporter, vec![(request, command)])?;
+        node.propose(&reporter, vec![(request, command.into())])?;
         Ok(request.id)
     }
 

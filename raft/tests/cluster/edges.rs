@@ -31,7 +31,7 @@ async fn garbage_from_another_node_is_refused_and_harms_nothing() {
     let oversized = Bytes::from(vec![0; 2 << 20]);
     assert!(matches!(forward(&peer, oversized).await, Err(PeerError::Malformed(_))));
     let mut of_nobody = raft::codec::entry::BatchWriter::new(None);
-    of_nobody.push(&lease::Entry { at: lease::LogTime::ZERO, request: None, command: Command::Tick }).unwrap();
+    of_nobody.push(&lease::ActionEntry::new(lease::LogTime::ZERO, None, Command::Tick.into())).unwrap();
     assert!(matches!(forward(&peer, of_nobody.finish().0).await, Err(PeerError::Malformed(_))));
     let headless = futures::stream::empty().boxed();
     assert!(matches!(peer.snapshot(from, headless).await, Err(PeerError::Malformed(_))));

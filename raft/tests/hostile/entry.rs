@@ -1,7 +1,7 @@
 //! The target `entry`: what a Raft entry carries, as bytes that nobody wrote and as bytes that were damaged.
 
 use fuzz_input::Dice;
-use lease::{Entry, State};
+use lease::{ActionEntry, State};
 use raft::codec::entry::{BatchWriter, Check, Decoded, decode_batch};
 use raft::types::Batch;
 
@@ -47,7 +47,7 @@ fn write(dice: &mut Dice<'_>) -> (Vec<u8>, usize) {
 /// What is read is written such that it is read again, and can be applied.
 fn read(bytes: Vec<u8>) -> usize {
     let Ok(decoded) = decode_batch(&Batch(bytes.into())) else { return 0 };
-    let Decoded { check, entries } = &decoded;
+    let Decoded { check, entries, order: None } = &decoded else { return 0 };
     let mut writer = BatchWriter::new(*check);
     if entries.iter().all(|entry| writer.push(entry).unwrap_or(false)) {
         let again = decode_batch(&writer.finish()).expect("what was written can be read");
@@ -57,10 +57,10 @@ fn read(bytes: Vec<u8>) -> usize {
     entries.len()
 }
 
-fn apply(entries: &[Entry]) {
+fn apply(entries: &[ActionEntry]) {
     let mut state = State::new();
     for entry in entries {
-        std::hint::black_box(state.apply(entry));
+        std::hint::black_box(state.apply_action(entry));
         state.check().expect("every invariant holds");
     }
 }

@@ -116,7 +116,7 @@ fn damage(dice: &mut Dice<'_>) -> usize {
             break;
         }
         let entry = author.write(dice, &state);
-        author.read(&state.apply(&entry));
+        author.read(&state.apply_action(&entry));
     }
     let view = state.view();
     let mut records: Vec<Record> = view.groups().flat_map(|group| view.records(&group)).collect();

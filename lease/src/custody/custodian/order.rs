@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::{Custodian, CustodyAction, Stage};
+use crate::action::Action;
 use crate::command::{Command, Open, Operation};
 use crate::custody::{CustodyCommand, EarlyCommand, Folder};
 use crate::failover::FailoverCommand;
@@ -147,7 +148,17 @@ impl Requests {
 
 impl Custodian {
     /// Notes a request to the log. False if it must not be sent before [`CustodyAction::Release`].
-    pub fn admit(&mut self, sequence: Sequence, command: &Command) -> bool {
+    pub fn admit(&mut self, sequence: Sequence, action: &Action) -> bool {
+        match action {
+            Action::Command(command) => self.admit_command(sequence, command),
+            Action::Intent(command) => self.admit_intent(sequence, command),
+            Action::Early(command) => self.admit_early(sequence, command),
+            Action::Failover(command) => self.admit_failover(sequence, *command),
+            Action::Nfs(_) => true,
+        }
+    }
+
+    fn admit_command(&mut self, sequence: Sequence, command: &Command) -> bool {
         if let Some(own) = self.as_own(command) {
             self.requests.insert(sequence, own);
             return true;
@@ -155,9 +166,7 @@ impl Custodian {
         self.admit_about(sequence, subjects_of(command))
     }
 
-    /// The same for a request about a change of names.
-    #[doc(hidden)]
-    pub fn admit_intent(&mut self, sequence: Sequence, command: &IntentCommand) -> bool {
+    fn admit_intent(&mut self, sequence: Sequence, command: &IntentCommand) -> bool {
         let subjects = match command {
             IntentCommand::Intend(intent) => {
                 let files = [intent.file.file].into_iter().chain(intent.replaced().map(|file| file.file));
@@ -174,9 +183,7 @@ impl Custodian {
         self.admit_about(sequence, subjects)
     }
 
-    /// Notes a request about early answers. False if the server has to hold it back.
-    #[doc(hidden)]
-    pub fn admit_early(&mut self, sequence: Sequence, command: &EarlyCommand) -> bool {
+    fn admit_early(&mut self, sequence: Sequence, command: &EarlyCommand) -> bool {
         match command {
             EarlyCommand::Borrow { folder, .. } | EarlyCommand::BorrowForClient { folder, .. } => {
                 self.borrows_firmly = true;
@@ -188,9 +195,7 @@ impl Custodian {
         }
     }
 
-    /// Notes a request about stranded opens. False if the server has to hold it back.
-    #[doc(hidden)]
-    pub fn admit_failover(&mut self, sequence: Sequence, command: FailoverCommand) -> bool {
+    fn admit_failover(&mut self, sequence: Sequence, command: FailoverCommand) -> bool {
         let subjects = match command {
             FailoverCommand::HandOver(connection) => vec![Subject::Connection(connection)],
             // The table has each open that these name, so no early answer is about it.

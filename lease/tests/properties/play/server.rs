@@ -2,8 +2,8 @@
 
 use super::foreign::is_foreign;
 use super::{
-    About, Command, ConnectionId, Effect, Entry, Incarnation, Outcome, Play, Rejection, Request, RequestId, Route, Seat, Sequence,
-    Server, ServerId, SessionId, TTL, server_id,
+    About, ActionEntry, Command, ConnectionId, Effect, Incarnation, Outcome, Play, Rejection, Request, RequestId, Route, Seat,
+    Sequence, Server, ServerId, SessionId, TTL, server_id,
 };
 
 impl Play {
@@ -52,7 +52,7 @@ impl Play {
         let request = Request { id, floor: server.floor, notices_seen: server.seen };
         self.debts.confirm(id, request.floor, request.notices_seen);
         self.about.insert(id, about);
-        let entry = Entry { at: self.stamp(), request: Some(request), command };
+        let entry = ActionEntry::new(self.stamp(), Some(request), command.into());
         self.entries.insert(id, entry.clone());
         let effects = self.enter(&entry);
         let words = effects.iter().filter(|effect| matches!(effect, Effect::Reply { to, .. } | Effect::Parked { to } if *to == id));
@@ -68,7 +68,7 @@ impl Play {
         let request = Request { id, floor: Sequence::new(0), notices_seen: lease::NoticeNumber::new(0) };
         // A life that is over cannot be begun again; one that is not known could be.
         let command = if start && known { Command::StartServer { ttl: TTL } } else { Command::RenewServer };
-        let entry = Entry { at: self.stamp(), request: Some(request), command };
+        let entry = ActionEntry::new(self.stamp(), Some(request), command.into());
         let effects = self.enter(&entry);
         let current = known.then(|| Incarnation::new(current));
         let refused = Effect::Reply { to: id, outcome: Err(Rejection::StaleIncarnation { current }) };

@@ -59,11 +59,9 @@ pub(super) struct ReclaimRecord {
     open: OpenRecord,
 }
 
-impl TryFrom<&EarlyCommand> for EarlyRecord {
-    type Error = CodecError;
-
-    fn try_from(command: &EarlyCommand) -> Result<EarlyRecord, CodecError> {
-        Ok(match command.clone() {
+impl From<&EarlyCommand> for EarlyRecord {
+    fn from(command: &EarlyCommand) -> EarlyRecord {
+        match command.clone() {
             EarlyCommand::Borrow { folder, path, for_changes } => {
                 EarlyRecord::Borrow(Box::new(BorrowRecord { folder: (&folder.key()).into(), path: path.to_string(), for_changes }))
             }
@@ -81,8 +79,7 @@ impl TryFrom<&EarlyCommand> for EarlyRecord {
             EarlyCommand::Reclaim { id, seal, open } => {
                 EarlyRecord::Reclaim(Box::new(ReclaimRecord { id: id.get(), seal: seal.0.into(), open: (&*open).into() }))
             }
-            _ => return Err(CodecError::Missing("command")),
-        })
+        }
     }
 }
 
@@ -125,7 +122,7 @@ mod tests {
     use lease::{Action, ActionEntry, FileKey, LogTime, Open};
     use prost::Message as _;
 
-    use super::super::action::ActionRecord;
+    use super::super::record::EntryRecord;
     use super::*;
 
     #[test]
@@ -149,8 +146,8 @@ mod tests {
         ];
         for command in commands {
             let entry = ActionEntry::new(LogTime::from_millis(7), None, Action::Early(command));
-            let bytes = ActionRecord::try_from(&entry).unwrap().encode_to_vec();
-            assert_eq!(ActionEntry::try_from(ActionRecord::decode(&*bytes).unwrap()).unwrap(), entry);
+            let bytes = EntryRecord::from(&entry).encode_to_vec();
+            assert_eq!(ActionEntry::try_from(EntryRecord::decode(&*bytes).unwrap()).unwrap(), entry);
         }
     }
 }

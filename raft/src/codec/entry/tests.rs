@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use lease::{
-    Access, ByteRange, Caching, ClientGuid, Command, ConnectionId, Disposition, Entry, Epoch, FileId, FileKey, Generation,
+    Access, ActionEntry, ByteRange, Caching, ClientGuid, Command, ConnectionId, Disposition, Epoch, FileId, FileKey, Generation,
     Incarnation, LeaseKey, LeaseRequest, LeaseRequestV2, Lock, LockSequence, LogTime, NoticeNumber, Open, OpenId, Operation,
     RangeLock, Request, RequestId, Sequence, ServerId, SessionId, Settings, Share, ShareId, ShareSettings, Unlock, VolumeId,
 };
@@ -188,7 +188,7 @@ fn unhex(text: &str) -> Vec<u8> {
 /// A batch of one entry without a request at time 0, so that the bytes are those of the command.
 fn batch_of(command: &Command) -> Batch {
     let mut writer = BatchWriter::new(None);
-    assert!(writer.push(&Entry { at: LogTime::ZERO, request: None, command: command.clone() }).unwrap());
+    assert!(writer.push(&ActionEntry::new(LogTime::ZERO, None, command.clone().into())).unwrap());
     writer.finish()
 }
 
@@ -202,14 +202,14 @@ fn every_command_has_its_bytes_and_is_read_back() {
         assert_eq!(hex(&batch.0), format!("{head}{golden}"), "{command:?}");
         let read = decode_batch(&batch).unwrap();
         assert_eq!(read.check, None);
-        assert_eq!(read.entries, [Entry { at: LogTime::ZERO, request: None, command }]);
+        assert_eq!(read.entries, [ActionEntry::new(LogTime::ZERO, None, command.into())]);
     }
 }
 
 #[test]
 fn a_batch_carries_its_check_and_its_requests() {
     let check = Check { index: 4096, hash: 0x0123_4567_89ab_cdef_0011_2233_4455_6677 };
-    let entry = Entry { at: LogTime::from_millis(300), request: Some(request()), command: Command::RenewServer };
+    let entry = ActionEntry::new(LogTime::from_millis(300), Some(request()), Command::RenewServer.into());
     let mut writer = BatchWriter::new(Some(check));
     assert!(writer.push(&entry).unwrap());
     assert!(writer.push(&entry).unwrap());
@@ -217,7 +217,7 @@ fn a_batch_carries_its_check_and_its_requests() {
     let batch = writer.finish();
     let one = "1a1208ac02120a080410071809200828069a0100";
     assert_eq!(hex(&batch.0), format!("080112150880201210{}{one}{one}", "0123456789abcdef0011223344556677"));
-    assert_eq!(decode_batch(&batch).unwrap(), Decoded { check: Some(check), entries: vec![entry.clone(), entry] });
+    assert_eq!(decode_batch(&batch).unwrap(), Decoded { check: Some(check), entries: vec![entry.clone(), entry], order: None });
 }
 
 #[test]
@@ -238,7 +238,7 @@ fn an_open_with_nothing_optional_is_read_back() {
     let v1 = Open { lease: Some(LeaseRequest { key: key(), state: Caching::None, v2: None }), ..plain.clone() };
     for open in [plain, v1] {
         let command = Command::Open(open);
-        assert_eq!(decode_batch(&batch_of(&command)).unwrap().entries[0].command, command);
+        assert_eq!(decode_batch(&batch_of(&command)).unwrap().entries[0].action, command.into());
     }
 }
 
@@ -283,10 +283,10 @@ fn a_lock_sequence_without_a_meaning_is_refused() {
 
 #[test]
 fn sizes_have_limits() {
-    let named = |bytes: usize| Entry {
+    let named = |bytes: usize| ActionEntry {
         at: LogTime::ZERO,
         request: Some(request()),
-        command: Command::Open(Open { name: Arc::from("n".repeat(bytes)), ..open() }),
+        action: Command::Open(Open { name: Arc::from("n".repeat(bytes)), ..open() }).into(),
     };
     let mut writer = BatchWriter::new(None);
     assert!(matches!(writer.push(&named(ENTRY_BYTES_MAX)), Err(CodecError::TooLarge { what: "entry", .. })));
@@ -317,12 +317,12 @@ proptest::proptest! {
         let mut bytes = batch_of(&Command::Open(open())).0.to_vec();
         let at = at % bytes.len();
         bytes[at] ^= 1 << bit;
-        if let Ok(Decoded { check, entries }) = decode_batch(&Batch(Bytes::from(bytes))) {
+        if let Ok(Decoded { check, entries, order: None }) = decode_batch(&Batch(Bytes::from(bytes))) {
             let mut writer = BatchWriter::new(check);
             for entry in &entries {
                 proptest::prop_assert!(writer.push(entry).unwrap());
             }
-            proptest::prop_assert_eq!(decode_batch(&writer.finish()).unwrap(), Decoded { check, entries });
+            proptest::prop_assert_eq!(decode_batch(&writer.finish()).unwrap(), Decoded { check, entries, order: None });
         }
     }
 }
@@ -346,5 +346,5 @@ fn the_most_settings_fit_in_an_entry() {
     let ids = (0..).map(|number| ShareId::new(u64::MAX - number)).take(lease::limits::SHARES_MAX);
     let settings = Settings { shares: ids.map(|id| (id, share.clone())).collect(), ..Settings::default() };
     let command = Command::Configure(settings);
-    assert_eq!(decode_batch(&batch_of(&command)).unwrap().entries[0].command, command);
+    assert_eq!(decode_batch(&batch_of(&command)).unwrap().entries[0].action, command.into());
 }

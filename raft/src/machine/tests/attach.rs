@@ -41,14 +41,14 @@ async fn each_server_gets_its_own_effects_with_the_index_of_the_entry() {
     let mut waiter = waiters.register(request_id(2, 3)).unwrap();
 
     feed(&mut machine, log.two_clients()).await.unwrap();
-    assert_eq!(told(&holder.recv().await.unwrap()), expect(&[(1, "reply srv1.i1.q1 yes"), (3, "reply srv1.i1.q2 yes")]));
+    assert_eq!(told(&holder.next().await.unwrap()), expect(&[(1, "reply srv1.i1.q1 yes"), (3, "reply srv1.i1.q2 yes")]));
     feed(&mut machine, log.conflict()).await.unwrap();
-    assert_eq!(told(&holder.recv().await.unwrap()), expect(&[(5, "reply srv1.i1.q3 yes"), (6, "break RWH RH")]));
+    assert_eq!(told(&holder.next().await.unwrap()), expect(&[(5, "reply srv1.i1.q3 yes"), (6, "break RWH RH")]));
     waiter.parked().await.unwrap();
     assert!(waiter.is_parked());
     feed(&mut machine, [log.acknowledge()]).await.unwrap();
-    assert_eq!(told(&holder.recv().await.unwrap()), expect(&[(7, "reply srv1.i1.q4 yes")]));
-    let got = told(&opener.recv().await.unwrap());
+    assert_eq!(told(&holder.next().await.unwrap()), expect(&[(7, "reply srv1.i1.q4 yes")]));
+    let got = told(&opener.next().await.unwrap());
     let expected =
         [(2, "reply srv2.i1.q1 yes"), (4, "reply srv2.i1.q2 yes"), (6, "parked srv2.i1.q3"), (7, "reply srv2.i1.q3 yes")];
     assert_eq!(got, expect(&expected));
@@ -68,7 +68,7 @@ async fn an_attachment_begins_with_what_is_owed_and_cuts_the_older_one_off() {
     let first = machine.attach(server(1), LIFE, 1).unwrap();
     let second = machine.attach(server(1), LIFE, 2).unwrap();
     assert_eq!(first.next().await, Err(Detached::Superseded));
-    let owed = told(&second.recv().await.unwrap());
+    let owed = told(&second.next().await.unwrap());
     // Nothing is below the floor, so all replies are owed; and the break, which is not acknowledged.
     assert!(owed.contains(&(6, "break RWH RH".to_owned())), "{owed:?}");
     assert!(owed.contains(&(6, "reply srv1.i1.q3 yes".to_owned())), "{owed:?}");
@@ -88,7 +88,7 @@ async fn effects_for_another_life_are_not_delivered() {
     let mut log = Log::new();
     let later = machine.attach(server(1), Incarnation::new(2), 0).unwrap();
     feed(&mut machine, log.two_clients()).await.unwrap();
-    let waiting = tokio::time::timeout(std::time::Duration::ZERO, later.recv()).await;
+    let waiting = tokio::time::timeout(std::time::Duration::ZERO, later.next()).await;
     assert!(waiting.is_err(), "{waiting:?}");
 }
 
@@ -100,11 +100,11 @@ async fn who_overflows_is_told_what_is_owed_and_nothing_is_lost() {
     let holder = machine.attach(server(1), LIFE, 0).unwrap();
     feed(&mut machine, log.two_clients()).await.unwrap();
     feed(&mut machine, log.conflict()).await.unwrap();
-    let reader = tokio::spawn(async move { holder.recv().await });
+    let reader = tokio::spawn(async move { holder.next().await });
     let refill = refills.recv().await.unwrap();
     machine.refill(&refill);
     let owed = told(&reader.await.unwrap().unwrap());
     let whole = machine.attach(server(1), LIFE, 1).unwrap();
-    assert_eq!(owed, told(&whole.recv().await.unwrap()));
+    assert_eq!(owed, told(&whole.next().await.unwrap()));
     assert!(owed.contains(&(6, "break RWH RH".to_owned())), "{owed:?}");
 }

@@ -1,7 +1,7 @@
 //! The comparison of state hashes, and entries that cannot be read.
 
 use bytes::Bytes;
-use lease::{Command, Entry, LogTime};
+use lease::{ActionEntry, Command, LogTime};
 
 use super::support::{Log, feed, in_memory};
 use crate::codec::entry::Check;
@@ -27,7 +27,7 @@ async fn nodes_remember_the_same_hashes_however_the_entries_arrive() {
     let marker = progress.borrow().marker.unwrap();
     assert_eq!(marker.index, 4);
     assert_eq!(others.borrow().marker, Some(marker));
-    let tick = Entry { at: LogTime::ZERO, request: None, command: Command::Tick };
+    let tick = ActionEntry::new(LogTime::ZERO, None, Command::Tick.into());
     let checking = log.entry(Some(marker), &[tick]);
     feed(&mut other, [checking]).await.unwrap();
     assert_eq!(others.borrow().checked, Some(4));
@@ -40,7 +40,7 @@ async fn a_hash_is_remembered_each_ten_seconds_of_log_time_too() {
     let mut log = Log::new();
     let mut marked = Vec::new();
     for at in [1, 9_999, 10_000, 10_001, 19_000, 45_000] {
-        let tick = Entry { at: LogTime::from_millis(at), request: None, command: Command::Tick };
+        let tick = ActionEntry::new(LogTime::from_millis(at), None, Command::Tick.into());
         let entry = log.entry(None, &[tick]);
         feed(&mut machine, [entry]).await.unwrap();
         marked.extend(progress.borrow().marker.map(|marker| marker.index));

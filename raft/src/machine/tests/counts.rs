@@ -17,17 +17,17 @@ use crate::types::LogEntry;
 fn apply_without_ending_the_batch<const N: usize>(machine: &mut Machine, entries: [LogEntry; N]) {
     let attachment = machine.attach(server(1), LIFE, 0).unwrap();
     // An attachment begins with the earlier answers.
-    attachment.recv().now_or_never().unwrap().unwrap();
+    attachment.next().now_or_never().unwrap().unwrap();
     let entries = stream::iter(entries.map(|entry| Ok((entry, None)))).chain(stream::pending());
     assert!(machine.apply_ready(entries).now_or_never().is_none());
-    assert!(attachment.recv().now_or_never().flatten().is_some());
+    assert!(attachment.next().now_or_never().is_some_and(|deliveries| deliveries.is_ok()));
 }
 
 fn intent_entry(log: &mut Log, command: IntentCommand) -> LogEntry {
     // Only the time and the request's id are taken from this entry.
     let asked = log.ask(1, Command::RenewServer);
     let mut writer = BatchWriter::new(None);
-    assert!(writer.push_action(&ActionEntry::new(asked.at, asked.request, command.into())).unwrap());
+    assert!(writer.push(&ActionEntry::new(asked.at, asked.request, command.into())).unwrap());
     log.raw(writer.finish())
 }
 
@@ -36,7 +36,7 @@ async fn a_change_of_names_is_counted_before_its_answer_can_be_read() {
     let Opened { mut machine, progress, .. } = in_memory(MachineConfig::default()).await;
     let (mut log, counts) = (Log::new(), machine.intents.subscribe());
     feed(&mut machine, log.two_clients()).await.unwrap();
-    let raise = lease::Entry { request: None, ..log.ask(2, Command::RaiseRules { level: INTENTS_SINCE }) };
+    let raise = ActionEntry { request: None, ..log.ask(2, Command::RaiseRules { level: INTENTS_SINCE }) };
     let raise = log.entry(None, &[raise]);
 
     let Open { file, name, .. } = open(1, 1, Caching::RWH);

@@ -19,7 +19,7 @@ async fn a_node_that_was_away_gets_the_state_and_its_servers_what_they_are_owed(
     feed(&mut leader, start.clone()).await.unwrap();
     feed(&mut away, start).await.unwrap();
     let holder = away.attach(server(1), LIFE, 0).unwrap();
-    holder.recv().await.unwrap();
+    holder.next().await.unwrap();
     // Waits on the node that is away: for what the snapshot knows, and for what it does not.
     let mut granted = waiters.register(request_id(1, 3)).unwrap();
     let mut parked = waiters.register(request_id(2, 3)).unwrap();
@@ -39,7 +39,7 @@ async fn a_node_that_was_away_gets_the_state_and_its_servers_what_they_are_owed(
     assert_eq!(away.applied(), Some(log_id(6)));
     assert_eq!(progress.borrow().applied, Some(log_id(6)));
     assert_eq!(away.get_current_snapshot().await.unwrap().unwrap().meta, snapshot.meta);
-    let owed = holder.recv().await.unwrap();
+    let owed = holder.next().await.unwrap();
     let is_break = |delivery: &Delivery| matches!(delivery, Delivery::Effect { index: 6, effect: Effect::Break(_) });
     assert_eq!(owed.iter().filter(|delivery| is_break(delivery)).count(), 1, "{owed:?}");
     assert_eq!(granted.answer().await.unwrap().index, 6);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{
-    Access, Caching, ClientGuid, Command, ConnectionId, Entry, FileId, FileKey, Incarnation, LeaseKey, LeaseRequest, LogTime,
+    Access, ActionEntry, Caching, ClientGuid, Command, ConnectionId, FileId, FileKey, Incarnation, LeaseKey, LeaseRequest, LogTime,
     NoticeNumber, Open, Request, RequestId, Sequence, ServerId, SessionId, Share, VolumeId,
 };
 use openraft::EntryPayload;
@@ -60,16 +60,16 @@ impl Log {
     }
 
     /// The entry for the next request of a server.
-    pub(super) fn ask(&mut self, server: u64, command: Command) -> Entry {
+    pub(super) fn ask(&mut self, server: u64, command: Command) -> ActionEntry {
         let slot = usize::try_from(server).expect("a small number");
         self.sequences[slot] += 1;
         let id = request_id(server, self.sequences[slot]);
         let request = Request { id, floor: Sequence::new(1), notices_seen: NoticeNumber::new(0) };
-        Entry { at: LogTime::from_millis(self.now), request: Some(request), command }
+        ActionEntry::new(LogTime::from_millis(self.now), Some(request), command.into())
     }
 
     /// The next Raft entry, with these in it.
-    pub(super) fn entry(&mut self, check: Option<Check>, entries: &[Entry]) -> LogEntry {
+    pub(super) fn entry(&mut self, check: Option<Check>, entries: &[ActionEntry]) -> LogEntry {
         let mut writer = BatchWriter::new(check);
         for entry in entries {
             assert!(writer.push(entry).expect("small enough"));
