@@ -81,6 +81,52 @@ pub enum Mutation {
     UnrecordedForLong,
     /// A server keeps a client whose open is not in the log when the custody ends.
     KeepsUnrecordedClients,
+    /// A server answers a change early although a client caches the folder.
+    IgnoresFolderLeases,
+    /// A client reclaims an open although another client has used the file.
+    ForgetsUsedFiles,
+    /// A client that leaves a living server cannot reclaim its open.
+    ForgetsOrphanOfLiveServer,
+    /// A server renames a file early through a durable open.
+    RenamesThroughOrphan,
+    /// The table decides a request before the holder has confirmed the recall.
+    WaitsForNoHolder,
+    /// The table promises a file that another server has open for writing.
+    IgnoresWriters,
+    /// An open for writing recalls no promise.
+    WriterRecallsNothing,
+    /// A new file does not recall the names of its folder.
+    CreateKeepsNames,
+    /// A rename does not recall the names of the folder that it moves the file to.
+    RenameKeepsTarget,
+    /// The table refuses an open because of one whose close was answered.
+    RefusesForClosedOpen,
+    /// A server confirms a recall before the table has the closes that the server has answered.
+    ConfirmsBeforeClosing,
+    /// A server uses a promise after its time.
+    NeverExpires,
+    /// A server uses a promise long after its last contact with the cluster.
+    HoldsWithoutContact,
+    /// A server takes a new promise for the renewal of one that has expired.
+    BridgesGaps,
+    /// A server keeps its promises when it may have missed a recall.
+    SurvivesReattach,
+    /// A failover ends an open as the client's own disconnect does.
+    StrandsNothing,
+    /// The table gives a lock to another client while its holder still reconnects other opens.
+    LockGivesWay,
+    /// The lease of an idle client runs out although that client is connected.
+    IdleOpenExpires,
+    /// A reconnect of an open that the table has closed finds nothing.
+    ForgetsLostOpens,
+    /// A client that has lost cached writes or locks gets its open back.
+    HidesLostCache,
+    /// A returning client is not told of the caching that it has lost while it was away.
+    SkipsMissedBreaks,
+    /// A client that reconnects lazily gets a lease that the table does not know.
+    AnswersLazyClientEarly,
+    /// A rival gets the file of an orphan before its client can reclaim it.
+    AwaitsNoReclaims,
 }
 
 #[cfg(feature = "mutations")]
@@ -88,7 +134,7 @@ static CHOSEN: std::sync::OnceLock<Mutation> = std::sync::OnceLock::new();
 
 impl Mutation {
     /// Those that the simulation of custody has to find.
-    pub const OF_CUSTODY: [Mutation; 10] = [
+    pub const OF_CUSTODY: [Mutation; 14] = [
         Mutation::WaitsForNoFolder,
         Mutation::LeasesLentFolder,
         Mutation::RenamesIntoLentFolder,
@@ -99,6 +145,37 @@ impl Mutation {
         Mutation::CustodyWithoutContact,
         Mutation::UnrecordedForLong,
         Mutation::KeepsUnrecordedClients,
+        Mutation::IgnoresFolderLeases,
+        Mutation::ForgetsUsedFiles,
+        Mutation::ForgetsOrphanOfLiveServer,
+        Mutation::RenamesThroughOrphan,
+    ];
+
+    /// Those that the simulation of promises has to find.
+    pub const OF_PROMISES: [Mutation; 11] = [
+        Mutation::WaitsForNoHolder,
+        Mutation::IgnoresWriters,
+        Mutation::WriterRecallsNothing,
+        Mutation::CreateKeepsNames,
+        Mutation::RenameKeepsTarget,
+        Mutation::RefusesForClosedOpen,
+        Mutation::ConfirmsBeforeClosing,
+        Mutation::NeverExpires,
+        Mutation::HoldsWithoutContact,
+        Mutation::BridgesGaps,
+        Mutation::SurvivesReattach,
+    ];
+
+    /// Those that the simulation of failovers has to find.
+    pub const OF_FAILOVER: [Mutation; 8] = [
+        Mutation::StrandsNothing,
+        Mutation::LockGivesWay,
+        Mutation::IdleOpenExpires,
+        Mutation::ForgetsLostOpens,
+        Mutation::HidesLostCache,
+        Mutation::SkipsMissedBreaks,
+        Mutation::AnswersLazyClientEarly,
+        Mutation::AwaitsNoReclaims,
     ];
 
     /// Those that the simulation of whole clusters has to find.
@@ -149,163 +226,5 @@ impl Mutation {
     #[cfg(not(feature = "mutations"))]
     pub const fn is_on(self) -> bool {
         false
-    }
-}
-
-/// A bug in promises, made on purpose.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum PromiseMutation {
-    /// The table decides a request before the holder has confirmed the recall.
-    WaitsForNoHolder,
-    /// The table promises a file that another server has open for writing.
-    IgnoresWriters,
-    /// An open for writing recalls no promise.
-    WriterRecallsNothing,
-    /// A new file does not recall the names of its folder.
-    CreateKeepsNames,
-    /// A rename does not recall the names of the folder that it moves the file to.
-    RenameKeepsTarget,
-    /// The table refuses an open because of one whose close was answered.
-    RefusesForClosedOpen,
-    /// A server confirms a recall before the table has the closes that the server has answered.
-    ConfirmsBeforeClosing,
-    /// A server uses a promise after its time.
-    NeverExpires,
-    /// A server uses a promise long after its last contact with the cluster.
-    HoldsWithoutContact,
-    /// A server takes a new promise for the renewal of one that has expired.
-    BridgesGaps,
-    /// A server keeps its promises when it may have missed a recall.
-    SurvivesReattach,
-}
-
-#[cfg(feature = "mutations")]
-static CHOSEN_OF_PROMISES: std::sync::OnceLock<PromiseMutation> = std::sync::OnceLock::new();
-
-impl PromiseMutation {
-    /// The simulation of promises has to find each of these.
-    pub const ALL: &[PromiseMutation] = &[
-        PromiseMutation::WaitsForNoHolder,
-        PromiseMutation::IgnoresWriters,
-        PromiseMutation::WriterRecallsNothing,
-        PromiseMutation::CreateKeepsNames,
-        PromiseMutation::RenameKeepsTarget,
-        PromiseMutation::RefusesForClosedOpen,
-        PromiseMutation::ConfirmsBeforeClosing,
-        PromiseMutation::NeverExpires,
-        PromiseMutation::HoldsWithoutContact,
-        PromiseMutation::BridgesGaps,
-        PromiseMutation::SurvivesReattach,
-    ];
-
-    /// Switches it on for as long as the process lives; the first that is chosen stays.
-    #[cfg(feature = "mutations")]
-    pub fn choose(self) {
-        CHOSEN_OF_PROMISES.get_or_init(|| self);
-    }
-
-    pub(crate) fn is_on(self) -> bool {
-        #[cfg(feature = "mutations")]
-        let chosen = CHOSEN_OF_PROMISES.get().copied();
-        #[cfg(not(feature = "mutations"))]
-        let chosen = None;
-        chosen == Some(self)
-    }
-}
-
-/// A bug in firm custody, made on purpose.
-#[doc(hidden)]
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum FirmMutation {
-    /// A server answers a change early although a client caches the folder.
-    IgnoresFolderLeases,
-    /// A client reclaims an open although another client has used the file.
-    ForgetsUsedFiles,
-    /// A client that leaves a living server cannot reclaim its open.
-    ForgetsOrphanOfLiveServer,
-    /// A server renames a file early through a durable open.
-    RenamesThroughOrphan,
-}
-
-#[cfg(feature = "mutations")]
-static CHOSEN_OF_FIRM_CUSTODY: std::sync::OnceLock<FirmMutation> = std::sync::OnceLock::new();
-
-impl FirmMutation {
-    /// The simulation of custody has to find each of these.
-    pub const ALL: &[FirmMutation] = &[
-        FirmMutation::IgnoresFolderLeases,
-        FirmMutation::ForgetsUsedFiles,
-        FirmMutation::ForgetsOrphanOfLiveServer,
-        FirmMutation::RenamesThroughOrphan,
-    ];
-
-    /// Switches the bug on until the process ends. Only the first call counts.
-    #[cfg(feature = "mutations")]
-    pub fn choose(self) {
-        CHOSEN_OF_FIRM_CUSTODY.get_or_init(|| self);
-    }
-
-    pub(crate) fn is_on(self) -> bool {
-        #[cfg(feature = "mutations")]
-        let chosen = CHOSEN_OF_FIRM_CUSTODY.get().copied();
-        #[cfg(not(feature = "mutations"))]
-        let chosen = None;
-        chosen == Some(self)
-    }
-}
-
-/// A bug in the rules for stranded opens, made on purpose.
-#[doc(hidden)]
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum FailoverMutation {
-    /// A failover ends an open as the client's own disconnect does.
-    StrandsNothing,
-    /// The table gives a lock to another client while its holder still reconnects other opens.
-    LockGivesWay,
-    /// The lease of an idle client runs out although that client is connected.
-    IdleOpenExpires,
-    /// A reconnect of an open that the table has closed finds nothing.
-    ForgetsLostOpens,
-    /// A client that has lost cached writes or locks gets its open back.
-    HidesLostCache,
-    /// A returning client is not told of the caching that it has lost while it was away.
-    SkipsMissedBreaks,
-    /// A client that reconnects lazily gets a lease that the table does not know.
-    AnswersLazyClientEarly,
-    /// A rival gets the file of an orphan before its client can reclaim it.
-    AwaitsNoReclaims,
-}
-
-#[cfg(feature = "mutations")]
-static CHOSEN_OF_FAILOVER: std::sync::OnceLock<FailoverMutation> = std::sync::OnceLock::new();
-
-impl FailoverMutation {
-    /// The simulation of failovers has to find each of these.
-    pub const ALL: &[FailoverMutation] = &[
-        FailoverMutation::StrandsNothing,
-        FailoverMutation::LockGivesWay,
-        FailoverMutation::IdleOpenExpires,
-        FailoverMutation::ForgetsLostOpens,
-        FailoverMutation::HidesLostCache,
-        FailoverMutation::SkipsMissedBreaks,
-        FailoverMutation::AnswersLazyClientEarly,
-        FailoverMutation::AwaitsNoReclaims,
-    ];
-
-    /// Switches the bug on until the process ends. Only the first call counts.
-    #[cfg(feature = "mutations")]
-    pub fn choose(self) {
-        CHOSEN_OF_FAILOVER.get_or_init(|| self);
-    }
-
-    pub(crate) fn is_on(self) -> bool {
-        #[cfg(feature = "mutations")]
-        let chosen = CHOSEN_OF_FAILOVER.get().copied();
-        #[cfg(not(feature = "mutations"))]
-        let chosen = None;
-        chosen == Some(self)
     }
 }

@@ -11,7 +11,7 @@ use crate::custody::{Borrower, EarlyCommand, EarlyGrant, EarlyNames, Folder, SEA
 use crate::id::{ClientGuid, RequestId, ServerId};
 use crate::levels::{FIRM_CUSTODY_SINCE, STRANDED_OPENS_SINCE};
 use crate::limits::{CLIENTS_PER_CUSTODY_MAX, DURABLE_TIMEOUT_MAX};
-use crate::mutation::{FailoverMutation, FirmMutation};
+use crate::mutation::Mutation;
 use crate::outcome::{Outcome, Rejection};
 use crate::state::{Answer, Firm, HoldId, State, folder_of};
 use crate::vocabulary::Features;
@@ -77,7 +77,7 @@ impl State {
     pub(super) fn firm_grant(&self, grant: EarlyGrant) -> Option<EarlyGrant> {
         let EarlyGrant { folder, open, client, .. } = &grant;
         let spared = parent_key(open).map(|key| HoldId::lease(*client, key));
-        if open.may_change() && !self.is_unleased_except(*folder, spared) && !FirmMutation::IgnoresFolderLeases.is_on() {
+        if open.may_change() && !self.is_unleased_except(*folder, spared) && !Mutation::IgnoresFolderLeases.is_on() {
             return None;
         }
         let sealer = match grant.durable {
@@ -86,9 +86,7 @@ impl State {
             Some(_) if grant.lease.is_none_or(|lease| lease.state != Caching::RWH) || open.delete_on_close => return None,
             // Linux reconnects such an open only at its next use. If this server died before it has
             // recorded the open, no node could break the lease until then.
-            Some(durable)
-                if !durable.v2 && self.keeps_for_linux(open.options) && !FailoverMutation::AnswersLazyClientEarly.is_on() =>
-            {
+            Some(durable) if !durable.v2 && self.keeps_for_linux(open.options) && !Mutation::AnswersLazyClientEarly.is_on() => {
                 return None;
             }
             Some(durable) if durable.timeout > DURABLE_TIMEOUT_MAX || self.meta().opens >> SEALED_ID_BITS != 0 => return None,

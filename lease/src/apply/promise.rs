@@ -6,7 +6,7 @@ use crate::custody::Folder;
 use crate::id::{RequestId, ServerId};
 use crate::levels::PROMISES_BESIDE_CUSTODY_SINCE;
 use crate::limits::{PROMISE, PROMISES_PER_SERVER_MAX};
-use crate::mutation::PromiseMutation;
+use crate::mutation::Mutation;
 use crate::outcome::{Outcome, Rejection};
 use crate::promise::Subject;
 use crate::state::{Answer, Promise, State, Subjects};
@@ -61,7 +61,7 @@ impl Step<'_> {
                 self.state.set_promise(server, *subject, Some(Promise { until: self.state.now().after(PROMISE), recalled: true }));
             }
         }
-        if PromiseMutation::WaitsForNoHolder.is_on() || self.state.index().recalls.is_empty() {
+        if Mutation::WaitsForNoHolder.is_on() || self.state.index().recalls.is_empty() {
             return None;
         }
         subjects.into_iter().map(Subject::key).find(|key| self.state.awaits_other_life(key, asking)).map(|key| key.behind())

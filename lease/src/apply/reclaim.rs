@@ -13,7 +13,7 @@ use crate::custody::{Folder, Seal};
 use crate::fencing::Writes;
 use crate::id::{ClientGuid, Epoch, FileId, FileKey, OpenId, RequestId, ServerId};
 use crate::limits::{DURABLE_TIMEOUT_MAX, RECLAIMS_AWAITED};
-use crate::mutation::{FailoverMutation, FirmMutation};
+use crate::mutation::Mutation;
 use crate::oplock::OplockLevel;
 use crate::outcome::{Outcome, Rejection};
 use crate::promise::Subject;
@@ -41,7 +41,7 @@ impl Step<'_> {
             // The server may still have a write under way, or in its cache.
             self.quarantine(request.server, Scope::File(Subject::file(&open.file)));
         }
-        if open.durable.is_some() && !FirmMutation::ForgetsOrphanOfLiveServer.is_on() {
+        if open.durable.is_some() && !Mutation::ForgetsOrphanOfLiveServer.is_on() {
             self.state.edit_firm(folder, |firm| firm.has_orphans = true);
         }
         // The server forgets this open, so it must not answer another open of the file early.
@@ -64,7 +64,7 @@ impl Step<'_> {
     /// Keeps a custody that has just ended. The table cannot break the lease of an orphan, so other
     /// clients first wait for the reclaims.
     pub(super) fn await_reclaims(&mut self, folder: Folder, custody: Custody) {
-        if custody.firm.as_ref().is_none_or(|firm| firm.clients.is_empty()) || FailoverMutation::AwaitsNoReclaims.is_on() {
+        if custody.firm.as_ref().is_none_or(|firm| firm.clients.is_empty()) || Mutation::AwaitsNoReclaims.is_on() {
             return self.keep_for_orphans(folder, custody);
         }
         self.state.set_custody(folder, Some(Custody { until: Some(self.state.now().after(RECLAIMS_AWAITED)), ..custody }));
@@ -93,7 +93,7 @@ impl Step<'_> {
 
     /// Ends the orphans whose leases a request would break.
     pub(super) fn note_used_files(&mut self, needs: Needs<'_>) {
-        for file in needs.used.into_iter().flatten().filter(|_| !FirmMutation::ForgetsUsedFiles.is_on()) {
+        for file in needs.used.into_iter().flatten().filter(|_| !Mutation::ForgetsUsedFiles.is_on()) {
             let has_orphan =
                 |custody: &Custody| custody.firm.as_ref().is_some_and(|firm| firm.has_to_note(FileUse::new(file, needs.lease)));
             let folders = self.state.custodies_for(needs).filter(|(_, custody, _)| has_orphan(custody));

@@ -14,7 +14,7 @@ use crate::effect::{Break, Effect};
 use crate::id::{FileKey, Generation, OpenId};
 use crate::levels::STRANDED_OPENS_SINCE;
 use crate::limits::RECONNECT_AWAITED;
-use crate::mutation::FailoverMutation;
+use crate::mutation::Mutation;
 use crate::outcome::Rejection;
 use crate::state::{File, Handle, Hold, HoldId, LeaseId, OpenRecord, Standing, StrandedStage, Waiting};
 use crate::time::LogTime;
@@ -54,7 +54,7 @@ impl File {
 
     /// True if the table can learn within a moment whether the client knows this stranded open.
     pub(super) fn can_ask_about(&self, open: OpenId) -> bool {
-        let keeps_locks = self.has_locks_of(open) && !FailoverMutation::LockGivesWay.is_on();
+        let keeps_locks = self.has_locks_of(open) && !Mutation::LockGivesWay.is_on();
         self.stranded(open).is_some_and(|stranded| stranded.is_back) && !keeps_locks
     }
 
@@ -296,7 +296,7 @@ impl Step<'_> {
     /// Their client may have cached writes and locks.
     pub(super) fn lose_cache_under(&mut self, file: &FileKey, hold: HoldId) {
         let Some(record) = self.state.file(file) else { return };
-        if record.hold(hold).is_none_or(|known| !known.current().writes()) || FailoverMutation::HidesLostCache.is_on() {
+        if record.hold(hold).is_none_or(|known| !known.current().writes()) || Mutation::HidesLostCache.is_on() {
             return;
         }
         for open in record.stranded_under(hold) {

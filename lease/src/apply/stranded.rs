@@ -12,7 +12,7 @@ use crate::caching::Caching;
 use crate::id::{ClientGuid, FileKey, OpenId, ServerId, SessionId};
 use crate::levels::STRANDED_OPENS_SINCE;
 use crate::limits::{ABSENT_LINUX_AWAITED, LOST_OPENS_KEPT, RECONNECT_AWAITED};
-use crate::mutation::FailoverMutation;
+use crate::mutation::Mutation;
 use crate::state::{
     Client, File, Handle, Hold, HoldId, Keyed, LostOpens, News, OpenRecord, Scope, Session, State, Stranded, StrandedStage,
     Survival,
@@ -86,7 +86,7 @@ impl File {
     pub(super) fn can_be_stranded(&self, open: OpenId) -> bool {
         let Some(handle) = self.handle(open) else { return false };
         let is_kept = handle.survival == Some(Survival::Durable) || handle.survival.is_some() && handle.is_of_linux();
-        is_kept && !FailoverMutation::StrandsNothing.is_on()
+        is_kept && !Mutation::StrandsNothing.is_on()
     }
 }
 
@@ -212,7 +212,7 @@ impl Step<'_> {
         }
         if let Some(hold) = hold
             && is_of_linux
-            && !FailoverMutation::SkipsMissedBreaks.is_on()
+            && !Mutation::SkipsMissedBreaks.is_on()
         {
             // Other clients learn the state of their lease from the answer to their reconnect.
             self.tell_end_of_lease(file, hold);
@@ -252,7 +252,7 @@ impl Step<'_> {
         let stranded = handle.stranded.expect("the caller has seen that the open is stranded");
         // Linux may keep a lock without ever reconnecting its open.
         let is_awaited = handle.is_reconnected_lazily() || record.has_locks_of_linux(open);
-        let is_idle = stranded.is_back && is_awaited && !FailoverMutation::IdleOpenExpires.is_on();
+        let is_idle = stranded.is_back && is_awaited && !Mutation::IdleOpenExpires.is_on();
         let is_needed = record.holds_up_break_or_deletion(known);
         let time = self.state.time_in_stage(record, known, handle, stranded);
         let after_last_reconnect = self.state.reconnected_at(known.client).after(time);
@@ -303,7 +303,7 @@ impl Step<'_> {
     }
 
     pub(super) fn remember_lost(&mut self, client: ClientGuid, open: OpenId, path: Option<Arc<str>>) {
-        if FailoverMutation::ForgetsLostOpens.is_on() {
+        if Mutation::ForgetsLostOpens.is_on() {
             return;
         }
         let until = self.state.now().after(LOST_OPENS_KEPT);

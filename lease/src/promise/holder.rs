@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::Subject;
 use crate::id::{NoticeNumber, Sequence};
 use crate::limits::{FREE_USE, PROMISE};
-use crate::mutation::PromiseMutation;
+use crate::mutation::Mutation;
 
 /// A server gives its promises up so much before the table does, because clocks differ.
 const MARGIN: Duration = Duration::from_millis(50);
@@ -51,11 +51,11 @@ impl<T> Default for Promises<T> {
 impl<T: Copy + Ord + Add<Duration, Output = T>> Promises<T> {
     /// The term of the promise, if it holds now. The term stays the same for as long as the server has had the promise without a gap.
     pub fn term(&mut self, subject: Subject, now: T) -> Option<u64> {
-        let promise = self.held.get(&subject).filter(|promise| now < promise.until || PromiseMutation::NeverExpires.is_on())?;
+        let promise = self.held.get(&subject).filter(|promise| now < promise.until || Mutation::NeverExpires.is_on())?;
         self.used = Some(now);
         // The table waits for a silent server no longer than this.
         let in_contact = self.heard.is_some_and(|heard| now + MARGIN < heard + FREE_USE);
-        (in_contact || PromiseMutation::HoldsWithoutContact.is_on()).then_some(promise.term)
+        (in_contact || Mutation::HoldsWithoutContact.is_on()).then_some(promise.term)
     }
 
     /// True if the server should ask for this promise now. The caller has to ask then.
@@ -79,7 +79,7 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> Promises<T> {
         // The leader has stamped the entry after the request was sent, so the table's time ends later than this.
         let until = sent + PROMISE.saturating_sub(MARGIN);
         for (_, subject) in std::mem::take(&mut self.granted).into_iter().filter(|(granted, _)| *granted == index) {
-            let running = self.held.get(&subject).filter(|promise| now < promise.until || PromiseMutation::BridgesGaps.is_on());
+            let running = self.held.get(&subject).filter(|promise| now < promise.until || Mutation::BridgesGaps.is_on());
             let promise =
                 running.map_or(Promise { term: self.terms, until }, |old| Promise { until: until.max(old.until), ..*old });
             self.terms += 1;
@@ -93,10 +93,10 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> Promises<T> {
         self.granted.retain(|(_, granted)| subject.is_some_and(|subject| subject != *granted));
         match subject {
             Some(subject) => drop(self.held.remove(&subject)),
-            None if PromiseMutation::SurvivesReattach.is_on() => {}
+            None if Mutation::SurvivesReattach.is_on() => {}
             None => self.held.clear(),
         }
-        if let Some(last) = self.deferred.last().filter(|_| !PromiseMutation::ConfirmsBeforeClosing.is_on()) {
+        if let Some(last) = self.deferred.last().filter(|_| !Mutation::ConfirmsBeforeClosing.is_on()) {
             self.unconfirmed.push_back((notice, *last));
         }
     }

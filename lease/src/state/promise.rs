@@ -7,7 +7,7 @@ use crate::custody::Folder;
 use crate::id::{FileId, FileKey, NoticeNumber, OpenId, ServerId};
 use crate::levels::{PROMISES_BESIDE_CUSTODY_SINCE, PROMISES_SINCE};
 use crate::limits::{OPENS_BELOW_MAX, PROMISES_PER_SERVER_MAX};
-use crate::mutation::PromiseMutation;
+use crate::mutation::Mutation;
 use crate::oplock::OplockLevel;
 use crate::promise::Subject;
 use crate::snapshot::RecordOf;
@@ -91,7 +91,7 @@ impl State {
             file.deleting().is_some()
                 || !file.parked().is_empty()
                 || file.opens().len() > OPENS_LOOKED_AT
-                || file.opens().iter().any(|open| changes(open) && is_foreign(open) && !PromiseMutation::IgnoresWriters.is_on())
+                || file.opens().iter().any(|open| changes(open) && is_foreign(open) && !Mutation::IgnoresWriters.is_on())
         };
         // A server that has a folder in custody changes files without telling the table first.
         let has_no_lent_folder = || self.custodies_on(subject.volume).all(|(_, custody)| custody.is_in(FirmStage::Ended));
@@ -128,12 +128,10 @@ impl State {
         });
         // An open of the file itself can refuse one of its streams.
         let meets_opens = meets_opens || self.file_of_stream(&open.file).is_some();
-        if changes && !PromiseMutation::WriterRecallsNothing.is_on()
-            || meets_opens && !PromiseMutation::RefusesForClosedOpen.is_on()
-        {
+        if changes && !Mutation::WriterRecallsNothing.is_on() || meets_opens && !Mutation::RefusesForClosedOpen.is_on() {
             subjects.push(Subject::file(&open.file));
         }
-        if open.created && !PromiseMutation::CreateKeepsNames.is_on() || open.delete_on_close {
+        if open.created && !Mutation::CreateKeepsNames.is_on() || open.delete_on_close {
             subjects.extend(open.parent.map(|parent| Subject::names(Folder::beside(&open.file, parent))));
         }
         if open.directory && caches {
@@ -156,7 +154,7 @@ impl State {
             Operation::Dispose { .. } => subjects.extend(names(folder)),
             Operation::Link { parent } => subjects.extend(names(parent.or(folder))),
             Operation::Rename { name: _, parent, replaces } => {
-                let target = parent.filter(|_| !PromiseMutation::RenameKeepsTarget.is_on());
+                let target = parent.filter(|_| !Mutation::RenameKeepsTarget.is_on());
                 subjects.extend([Some(file.file), folder, target].into_iter().filter_map(names));
                 subjects.extend(replaces.map(|id| Subject { volume: file.volume, id }));
                 // An open below a folder forbids its rename, unless the client has closed it.

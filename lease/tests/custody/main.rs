@@ -19,7 +19,7 @@ mod world;
 use std::collections::BTreeMap;
 
 #[cfg(feature = "mutations")]
-use lease::mutation::{FirmMutation, Mutation};
+use lease::mutation::Mutation;
 use world::World;
 
 /// A run that has not met each of these proves nothing about it.
@@ -55,10 +55,7 @@ fn setting(name: &str) -> Option<usize> {
 fn early_answers_are_those_of_the_log() {
     #[cfg(feature = "mutations")]
     if let Some(bug) = setting("CUSTODY_BUG") {
-        match bug.checked_sub(Mutation::OF_CUSTODY.len()) {
-            Some(bug) => FirmMutation::ALL[bug].choose(),
-            None => Mutation::OF_CUSTODY[bug].choose(),
-        }
+        Mutation::OF_CUSTODY[bug].choose();
     }
     let (first, mut marks) = (setting("CUSTODY_FIRST_SEED").unwrap_or(0), BTreeMap::<&str, u64>::new());
     let seeds = setting("CUSTODY_SEEDS").unwrap_or(150);
@@ -77,12 +74,11 @@ fn early_answers_are_those_of_the_log() {
 #[cfg(feature = "mutations")]
 #[test]
 fn each_bug_made_on_purpose_is_found() {
-    let older = Mutation::OF_CUSTODY.iter().map(|bug| format!("{bug:?}"));
-    for (number, bug) in older.chain(FirmMutation::ALL.iter().map(|bug| format!("{bug:?}"))).enumerate() {
+    for (number, bug) in Mutation::OF_CUSTODY.iter().enumerate() {
         let mut run = std::process::Command::new(std::env::current_exe().unwrap());
         run.args(["early_answers", "--nocapture"]).env("CUSTODY_BUG", number.to_string()).env("CUSTODY_SEEDS", "2000");
         let said = String::from_utf8(run.output().unwrap().stderr).unwrap();
-        let found = said.lines().find(|line| line.starts_with("found by")).unwrap_or_else(|| panic!("no seed finds {bug}"));
-        println!("{bug}: {found}: {}", said.lines().nth(2).unwrap_or_default());
+        let found = said.lines().find(|line| line.starts_with("found by")).unwrap_or_else(|| panic!("no seed finds {bug:?}"));
+        println!("{bug:?}: {found}: {}", said.lines().nth(2).unwrap_or_default());
     }
 }

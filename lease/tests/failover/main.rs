@@ -44,7 +44,7 @@ fn setting(name: &str) -> Option<usize> {
 fn a_client_that_comes_back_loses_nothing_and_any_other_is_told() {
     #[cfg(feature = "mutations")]
     if let Some(bug) = setting("FAILOVER_BUG") {
-        lease::mutation::FailoverMutation::ALL[bug].choose();
+        lease::mutation::Mutation::OF_FAILOVER[bug].choose();
     }
     let first = setting("FAILOVER_FIRST_SEED").unwrap_or(0);
     let seeds = setting("FAILOVER_SEEDS").unwrap_or(60);
@@ -64,7 +64,7 @@ fn a_client_that_comes_back_loses_nothing_and_any_other_is_told() {
 #[cfg(feature = "mutations")]
 #[test]
 fn each_bug_made_on_purpose_is_found() {
-    for (number, bug) in lease::mutation::FailoverMutation::ALL.iter().enumerate() {
+    for (number, bug) in lease::mutation::Mutation::OF_FAILOVER.iter().enumerate() {
         let mut run = std::process::Command::new(std::env::current_exe().unwrap());
         run.args(["a_client", "--nocapture"]).env("FAILOVER_BUG", number.to_string()).env("FAILOVER_SEEDS", "2000");
         let said = String::from_utf8(run.output().unwrap().stderr).unwrap();

@@ -37,7 +37,7 @@ fn setting(name: &str) -> Option<usize> {
 fn no_cache_hides_an_answered_change() {
     #[cfg(feature = "mutations")]
     if let Some(bug) = setting("PROMISES_BUG") {
-        lease::mutation::PromiseMutation::ALL[bug].choose();
+        lease::mutation::Mutation::OF_PROMISES[bug].choose();
     }
     let (first, mut marks) = (setting("PROMISES_FIRST_SEED").unwrap_or(0), BTreeMap::<&str, u64>::new());
     let seeds = setting("PROMISES_SEEDS").unwrap_or(100);
@@ -56,7 +56,7 @@ fn no_cache_hides_an_answered_change() {
 #[cfg(feature = "mutations")]
 #[test]
 fn each_bug_made_on_purpose_is_found() {
-    for (number, bug) in lease::mutation::PromiseMutation::ALL.iter().enumerate() {
+    for (number, bug) in lease::mutation::Mutation::OF_PROMISES.iter().enumerate() {
         let mut run = std::process::Command::new(std::env::current_exe().unwrap());
         run.args(["no_cache", "--nocapture"]).env("PROMISES_BUG", number.to_string()).env("PROMISES_SEEDS", "2000");
         let said = String::from_utf8(run.output().unwrap().stderr).unwrap();

@@ -10,7 +10,7 @@ use crate::custody::{EarlyGrant, Folder};
 use crate::id::{FileId, FileKey, OpenId, SessionId};
 use crate::intent::{Intent, NameChange};
 use crate::limits::PATH_BYTES_MAX;
-use crate::mutation::FirmMutation;
+use crate::mutation::Mutation;
 use crate::outcome::Outcome;
 
 impl Custodian {
@@ -196,7 +196,7 @@ impl Custodian {
         let Some(early) = self.opens.get_mut(&id) else { return false };
         let (unsent, file) = (early.stage == Stage::Unsent, early.grant.open.file.clone());
         // A client reclaims an open by its first name, and needs its rights again for that.
-        let is_sealed = early.grant.sealer.is_some() && !FirmMutation::RenamesThroughOrphan.is_on();
+        let is_sealed = early.grant.sealer.is_some() && !Mutation::RenamesThroughOrphan.is_on();
         match operation {
             _ if early.grant.is_firm && !early.grant.open.may_change() && !matches!(operation, Operation::Read { .. }) => false,
             Operation::Rename { .. } | Operation::Link { .. } | Operation::SetSecurity if is_sealed => false,
