@@ -43,9 +43,6 @@ pub(super) struct Mailbox {
     effects_max: usize,
 }
 
-// Programs may rely on the public types being unwind safe, which parking_lot's locks are not.
-impl std::panic::RefUnwindSafe for Mailbox {}
-
 impl Mailbox {
     pub(super) fn new(effects_max: usize, owed: Vec<Delivery>) -> Mailbox {
         let content = Content { deliveries: owed.into(), ..Content::default() };

@@ -62,9 +62,6 @@ struct Shared {
     waiters_max: usize,
 }
 
-// Programs may rely on the public types being unwind safe, which parking_lot's locks are not.
-impl std::panic::RefUnwindSafe for Shared {}
-
 #[derive(Debug, Default)]
 struct Table {
     entries: BTreeMap<RequestId, Entry>,

@@ -32,9 +32,6 @@ struct Shared {
     changes: watch::Sender<u64>,
 }
 
-// Programs may rely on the public types being unwind safe, which parking_lot's locks are not.
-impl std::panic::RefUnwindSafe for Shared {}
-
 #[derive(Debug, Default)]
 struct State {
     nodes: BTreeMap<NodeId, PeerEndpoint>,

@@ -28,9 +28,6 @@ struct Platter {
     released: Condvar,
 }
 
-// Programs may rely on the public types being unwind safe, which parking_lot's locks are not.
-impl std::panic::RefUnwindSafe for Platter {}
-
 #[derive(Debug, Default)]
 struct State {
     contents: BTreeMap<u64, Content>,

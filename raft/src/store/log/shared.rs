@@ -19,9 +19,6 @@ pub(super) struct Shared {
     pub(super) folder: PathBuf,
 }
 
-// Programs may rely on the public types being unwind safe, which parking_lot's locks are not.
-impl std::panic::RefUnwindSafe for Shared {}
-
 impl Shared {
     pub(super) fn new(memory: Memory, folder: PathBuf) -> Shared {
         Shared { memory: RwLock::new(memory), failure: OnceLock::new(), gauge: Arc::default(), folder }
