@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 use lease::{
-    ClientGuid, Command, ConnectionId, Effect, Entry, Incarnation, LeaseKey, LogTime, NoticeNumber, OpenId, Outcome, Request,
+    ActionEntry, ClientGuid, Command, ConnectionId, Effect, Incarnation, LeaseKey, LogTime, NoticeNumber, OpenId, Outcome, Request,
     RequestId, Sequence, ServerId, SessionId, State,
 };
 use rand::rngs::StdRng;
@@ -40,7 +40,7 @@ impl Bench {
         let id = RequestId { server: ServerId::new(1), incarnation: Incarnation::new(1), sequence };
         let request = Request { id, floor: sequence, notices_seen: NoticeNumber::new(0) };
         let at = LogTime::from_millis(self.sequence / 100);
-        for effect in self.state.apply(&Entry { at, request: Some(request), command }) {
+        for effect in self.state.apply_action(&ActionEntry::new(at, Some(request), command.into())) {
             if let Effect::Reply { to, outcome } = effect
                 && to == id
             {

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{Command, Effect, Entry, FileKey, LeaseKey, Operation, Outcome, RequestId, State};
+use lease::{Action, ActionEntry, Command, Effect, FileKey, LeaseKey, Operation, Outcome, RequestId, State};
 
 use super::Verdict;
 use super::beliefs::Owner;
@@ -31,7 +31,7 @@ impl Coherence {
     /// # Errors
     ///
     /// When somebody may go on caching reads of what was written.
-    pub fn entered(&mut self, index: u64, entry: &Entry, effects: &[Effect], state: &State) -> Verdict {
+    pub fn entered(&mut self, index: u64, entry: &ActionEntry, effects: &[Effect], state: &State) -> Verdict {
         self.note(entry, state);
         for (at, effect) in effects.iter().enumerate() {
             if let Effect::Reply { to, outcome: Ok(Outcome::Clear) } = effect {
@@ -46,9 +46,9 @@ impl Coherence {
         self.check(index, state)
     }
 
-    fn note(&mut self, entry: &Entry, state: &State) {
+    fn note(&mut self, entry: &ActionEntry, state: &State) {
         let Some(request) = entry.request.filter(|request| self.seen.insert(request.id)) else { return };
-        if let Command::Operate { open, operation: Operation::Write { .. }, .. } = &entry.command
+        if let Action::Command(Command::Operate { open, operation: Operation::Write { .. }, .. }) = &entry.action
             && let Some(open) = state.opens().find(|known| known.id == *open)
         {
             let own = open.key.map(|key| (open.client, key));
@@ -93,13 +93,13 @@ fn granted(effect: &Effect) -> Option<LeaseKey> {
 }
 
 /// Whose lease has no caching of reads from this effect of an entry on.
-fn loses_reads(effect: &Effect, entry: &Entry) -> Option<Owner> {
+fn loses_reads(effect: &Effect, entry: &ActionEntry) -> Option<Owner> {
     if let Effect::Break(lost) = effect {
         (lost.ack_by.is_none() && !lost.into.reads()).then_some((lost.client, lost.key))
     } else if let Effect::Revoked { client, key, .. } = effect {
         Some((*client, *key))
-    } else if let (Effect::Reply { outcome: Ok(Outcome::Acknowledged { state }), .. }, Command::Acknowledge { client, key, .. }) =
-        (effect, &entry.command)
+    } else if let Effect::Reply { outcome: Ok(Outcome::Acknowledged { state }), .. } = effect
+        && let Action::Command(Command::Acknowledge { client, key, .. }) = &entry.action
     {
         (!state.reads()).then_some((*client, *key))
     } else {
@@ -138,8 +138,8 @@ mod tests {
             let id =
                 RequestId { server: ServerId::new(1), incarnation: Incarnation::new(1), sequence: Sequence::new(self.sequence) };
             let request = Some(Request { id, floor: Sequence::new(1), notices_seen: NoticeNumber::new(0) });
-            let entry = Entry { at: LogTime::ZERO, request, command };
-            let effects = self.state.apply(&entry);
+            let entry = ActionEntry::new(LogTime::ZERO, request, command.into());
+            let effects = self.state.apply_action(&entry);
             self.coherence.entered(self.sequence, &entry, &effects, &self.state)
         }
 

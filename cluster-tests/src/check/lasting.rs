@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lease::{
-    ByteRange, ClientGuid, Command, DurableRequest, Effect, Entry, FileKey, LockOwner, LogTime, NfsOwner, OpenId, Outcome,
-    RangeLock, RequestId, SessionId, State,
+    Action, ActionEntry, ByteRange, ClientGuid, Command, DurableRequest, Effect, FileKey, LockOwner, LogTime, NfsOwner, OpenId,
+    Outcome, RangeLock, RequestId, SessionId, State,
 };
 
 use super::Verdict;
@@ -44,17 +44,19 @@ impl Lasting {
     /// # Errors
     ///
     /// When the table lacks an open or a lock that has to last, or has one that must not be there.
-    pub fn entered(&mut self, entry: &Entry, effects: &[Effect], state: &State) -> Verdict {
-        let asks_to_last = matches!(&entry.command, Command::Open(open) if open.delegation.is_some());
+    pub fn entered(&mut self, entry: &ActionEntry, effects: &[Effect], state: &State) -> Verdict {
+        // Of any other action, only the effects count here.
+        let command = if let Action::Command(command) = &entry.action { command } else { &Command::Tick };
+        let asks_to_last = matches!(command, Command::Open(open) if open.delegation.is_some());
         // A simulation without NFS clients spends no time here.
         if self.asked.is_empty() && !asks_to_last {
             return Ok(());
         }
         self.expire(state.now());
         let is_about_open =
-            asks_to_last || matches!(entry.command, Command::Reconnect(_) | Command::Close { .. } | Command::CloseWritten { .. });
+            asks_to_last || matches!(command, Command::Reconnect(_) | Command::Close { .. } | Command::CloseWritten { .. });
         if let Some(request) = entry.request.filter(|_| is_about_open) {
-            self.asked.entry(request.id).or_insert_with(|| Some(entry.command.clone()));
+            self.asked.entry(request.id).or_insert_with(|| Some(command.clone()));
         }
         for effect in effects {
             if let Effect::Reply { to, outcome } = effect

@@ -7,7 +7,7 @@ mod tests;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use lease::{Effect, Entry, RequestId, State};
+use lease::{ActionEntry, Effect, RequestId, State};
 
 use super::Verdict;
 use super::witness::{Answer, is_late};
@@ -20,7 +20,7 @@ const INTERVAL: u64 = 64;
 /// An entry of the lease table, and its request as the asker sees it.
 #[derive(Debug, Clone)]
 struct Asked {
-    entry: Entry,
+    entry: ActionEntry,
     /// When it was sent first. What nobody has asked for was there from the beginning.
     sent: Duration,
     /// When it was answered, and how.
@@ -51,7 +51,7 @@ fn has_order(state: &State, history: &[Asked], entered: u32, answered: u32) -> b
             return false;
         }
         let (mut state, mut answered) = (state.clone(), answered);
-        for (to, answer) in replies(state.apply(&next.entry)) {
+        for (to, answer) in replies(state.apply_action(&next.entry)) {
             for (other, asked) in history.iter().enumerate().filter(|(_, asked)| asked.id() == Some(to)) {
                 if asked.told.as_ref().is_some_and(|(_, told)| *told != answer && !is_late(&answer)) {
                     return false;
@@ -75,7 +75,7 @@ impl Window {
         // What was answered later hangs on what came later.
         let mut table = self.begins_with.clone();
         let within: BTreeSet<RequestId> =
-            self.history.iter().flat_map(|asked| replies(table.apply(&asked.entry))).map(|(to, _)| to).collect();
+            self.history.iter().flat_map(|asked| replies(table.apply_action(&asked.entry))).map(|(to, _)| to).collect();
         for asked in self.history.iter_mut().filter(|asked| asked.id().is_none_or(|id| !within.contains(&id))) {
             asked.told = None;
         }
@@ -97,7 +97,13 @@ impl Windows {
     /// # Errors
     ///
     /// When the window before has no order.
-    pub fn enter(&mut self, index: u64, table: &State, entries: &[Entry], sent: impl Fn(RequestId) -> Option<Duration>) -> Verdict {
+    pub fn enter(
+        &mut self,
+        index: u64,
+        table: &State,
+        entries: &[ActionEntry],
+        sent: impl Fn(RequestId) -> Option<Duration>,
+    ) -> Verdict {
         if index.is_multiple_of(INTERVAL) {
             let new = Window { begins_with: table.clone(), history: Vec::new() };
             if self.last.replace(new).is_some_and(|last| !last.has_order()) {

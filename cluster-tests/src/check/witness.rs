@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::{ActionEntry, Command, Effect, Entry, FileKey, Incarnation, OpenId, Outcome, Rejection, RequestId, ServerId, State};
+use lease::{ActionEntry, Effect, FileKey, Incarnation, OpenId, Outcome, Rejection, RequestId, ServerId, State};
 
 use super::Verdict;
 use super::coherence::Coherence;
@@ -76,19 +76,11 @@ impl Witness {
     /// # Errors
     ///
     /// When the table contradicts itself, or a repeated request is answered differently.
-    pub fn enter(&mut self, index: u64, entries: &[Entry]) -> Result<Vec<Effect>, String> {
-        self.enter_actions(index, &entries.iter().cloned().map(ActionEntry::from).collect::<Vec<_>>())
-    }
-
-    /// The same for an entry that may carry intents.
-    pub(crate) fn enter_actions(&mut self, index: u64, actions: &[ActionEntry]) -> Result<Vec<Effect>, String> {
+    pub fn enter(&mut self, index: u64, entries: &[ActionEntry]) -> Result<Vec<Effect>, String> {
         self.index = index;
         let mut all = Vec::new();
-        for action in actions {
-            let effects = self.state.apply_action(action);
-            // For the other checkers an intent is no request of theirs, and only its effects count.
-            let tick = |_| Entry { at: action.at, request: None, command: Command::Tick };
-            let entry = &action.clone().into_entry().unwrap_or_else(tick);
+        for entry in entries {
+            let effects = self.state.apply_action(entry);
             for effect in &effects {
                 if let Effect::Reply { to, outcome } = effect {
                     self.answer(*to, outcome)?;
@@ -195,14 +187,14 @@ mod tests {
 
     use super::*;
 
-    fn start(sequence: u64) -> Entry {
+    fn start(sequence: u64) -> ActionEntry {
         let id = RequestId { server: ServerId::new(1), incarnation: Incarnation::new(1), sequence: Sequence::new(sequence) };
         let request = Some(Request { id, floor: Sequence::new(1), notices_seen: NoticeNumber::new(0) });
         let command = Command::StartServer { ttl: std::time::Duration::from_secs(1) };
-        Entry { at: LogTime::ZERO, request, command }
+        ActionEntry::new(LogTime::ZERO, request, command.into())
     }
 
-    fn id(entry: &Entry) -> RequestId {
+    fn id(entry: &ActionEntry) -> RequestId {
         entry.request.expect("somebody asks").id
     }
 

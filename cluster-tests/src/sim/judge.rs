@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use lease::{ActionEntry, Effect, RequestId, State};
-use raft::codec::entry::decode_actions;
+use lease::{Action, Effect, RequestId, State};
+use raft::codec::entry::decode_batch;
 use raft::{Answer, Applied, NodeId};
 
 use super::marks::Marks;
@@ -128,16 +128,17 @@ impl Judge {
             self.marks.add("leader changes with a break pending", u64::from(breaking));
         }
         let entries = match entry.batch {
-            Some(batch) => decode_actions(batch).map_err(|error| format!("witness: entry {}: {error}", entry.index))?,
+            Some(batch) => decode_batch(batch).map_err(|error| format!("witness: entry {}: {error}", entry.index))?.entries,
             None => Vec::new(),
         };
-        match entries.iter().cloned().map(ActionEntry::into_entry).collect::<Result<Vec<_>, _>>() {
-            Ok(commands) => self.windows.enter(entry.index, self.witness.state(), &commands, |id| self.sent.get(&id).copied())?,
+        if entries.iter().all(|entry| matches!(entry.action, Action::Command(_))) {
+            self.windows.enter(entry.index, self.witness.state(), &entries, |id| self.sent.get(&id).copied())?;
+        } else {
             // The search knows only commands, so its window ends at an intent.
-            Err(_) => self.windows = Windows::default(),
+            self.windows = Windows::default();
         }
         let before = self.witness.state().now();
-        let effects = self.witness.enter_actions(entry.index, &entries)?;
+        let effects = self.witness.enter(entry.index, &entries)?;
         self.marks.add("NFS locks expired", self.witness.lasting().take_expired_bytes().min(1));
         let (log, most) = (self.witness.state().now(), super::node::SCAN_INTERVAL * 2);
         // A leader that stood still, or whose clock jumped, does not let everything expire at once.

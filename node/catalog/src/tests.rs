@@ -5,7 +5,7 @@ mod changes;
 use std::collections::BTreeMap;
 
 use identity::auth::{Directory as _, Users};
-use lease::{CATALOG_SINCE, Command, Entry, LogTime, State};
+use lease::{ActionEntry, CATALOG_SINCE, Command, LogTime, State};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
@@ -34,7 +34,7 @@ struct Table {
 impl Table {
     fn new() -> Table {
         let mut state = State::new();
-        drop(state.apply(&Entry { at: LogTime::ZERO, request: None, command: Command::RaiseRules { level: CATALOG_SINCE } }));
+        drop(state.apply_action(&ActionEntry { at: LogTime::ZERO, request: None, action: Command::RaiseRules { level: CATALOG_SINCE }.into() }));
         Table { state, now: 1000, last_plan: Plan::default() }
     }
 

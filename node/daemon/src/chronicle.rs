@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use lease::{ActionEntry, ClientGuid, Command, Effect, Entry, FileKey, Generation, LeaseKey, LogTime, Outcome, ServerId, State};
+use lease::{Action, ActionEntry, ClientGuid, Command, Effect, FileKey, Generation, LeaseKey, LogTime, Outcome, ServerId, State};
 use parking_lot::Mutex;
 use raft::types::NodeId;
 use raft::{Applied, Consistency, Coordinator, MemberStatus, Observer, Times};
@@ -277,13 +277,13 @@ impl Chronicle {
 }
 
 impl Observer for Chronicle {
-    fn carried_out(&self, entry: &Entry, effects: &[Effect], state: &State) {
+    fn carried_out(&self, entry: &ActionEntry, effects: &[Effect], state: &State) {
         if !self.awake.load(Ordering::Relaxed) {
             return;
         }
         let acknowledged = |effect: &Effect| matches!(effect, Effect::Reply { outcome: Ok(Outcome::Acknowledged { .. }), .. });
         // First: the next stage of a break begins with the answer to the one before.
-        if let Command::Acknowledge { client, key, .. } = &entry.command
+        if let Action::Command(Command::Acknowledge { client, key, .. }) = &entry.action
             && effects.iter().any(acknowledged)
             && let Some((since, _)) = self.seen.lock().breaks.remove(&(*client, *key))
         {
@@ -292,14 +292,8 @@ impl Observer for Chronicle {
         for effect in effects {
             self.effect(effect, state);
         }
-        if let (Command::StopServer, Some(request)) = (&entry.command, &entry.request) {
+        if let (Action::Command(Command::StopServer), Some(request)) = (&entry.action, &entry.request) {
             self.seen.lock().stopped.insert(request.id.server);
-        }
-    }
-
-    fn carried_out_action(&self, _action: &ActionEntry, effects: &[Effect], state: &State) {
-        for effect in effects.iter().filter(|_| self.awake.load(Ordering::Relaxed)) {
-            self.effect(effect, state);
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use lease::{
-    Access, Caching, ClientGuid, Command, ConnectionId, Effect, Entry, FileId, FileKey, Incarnation, LeaseKey, LeaseRequest,
+    Access, ActionEntry, Caching, ClientGuid, Command, ConnectionId, Effect, FileId, FileKey, Incarnation, LeaseKey, LeaseRequest,
     LogTime, NoticeNumber, Open, Outcome, Request, RequestId, Sequence, ServerId, SessionId, Share, State, VolumeId,
 };
 use raft::{Applied, Observer};
@@ -36,8 +36,8 @@ impl Watched {
     }
 
     fn carry_out(&mut self, command: Command, request: Option<Request>) -> Vec<Effect> {
-        let entry = Entry { at: self.now, request, command };
-        let effects = self.state.apply(&entry);
+        let entry = ActionEntry::new(self.now, request, command.into());
+        let effects = self.state.apply_action(&entry);
         self.chronicle.carried_out(&entry, &effects, &self.state);
         self.chronicle.applied(Applied { index: 1, term: 1, batch: None }, &self.state);
         effects

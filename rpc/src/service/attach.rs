@@ -270,7 +270,7 @@ impl Stream {
 
     /// Why the coordinator does not take these, if it does not.
     fn refused(&self, requests: &[(Request, Action)]) -> Option<Unavailable> {
-        self.coordinator.propose_actions(&self.reporter, requests.to_vec()).err()
+        self.coordinator.propose(&self.reporter, requests.to_vec()).err()
     }
 
     /// Passes on what the server is told, in messages of a bounded size.

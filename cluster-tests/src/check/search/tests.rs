@@ -1,8 +1,9 @@
 //! What the witness lets pass has an order, in small random histories.
 
 use lease::{
-    Access, Caching, ClientGuid, Command, ConnectionId, Entry, FileId, FileKey, Incarnation, LeaseKey, LeaseRequest, LogTime,
-    NoticeNumber, Open, OpenId, Operation, Outcome, Request, RequestId, Sequence, ServerId, SessionId, Share, State, VolumeId,
+    Access, Action, ActionEntry, Caching, ClientGuid, Command, ConnectionId, FileId, FileKey, Incarnation, LeaseKey, LeaseRequest,
+    LogTime, NoticeNumber, Open, OpenId, Operation, Outcome, Request, RequestId, Sequence, ServerId, SessionId, Share, State,
+    VolumeId,
 };
 use proptest::prelude::*;
 
@@ -13,7 +14,7 @@ use crate::check::witness::Witness;
 const REQUESTS_MAX: usize = 7;
 const CLIENTS: usize = 3;
 
-fn id(entry: &Entry) -> RequestId {
+fn id(entry: &ActionEntry) -> RequestId {
     entry.request.expect("somebody asks").id
 }
 
@@ -50,7 +51,7 @@ struct Client {
     /// Its request that is not answered, by its place in the history.
     waits: Option<usize>,
     /// A request that the log has and that it has not sent.
-    early: Option<Entry>,
+    early: Option<ActionEntry>,
 }
 
 /// A log, its askers, and the witness.
@@ -99,24 +100,24 @@ impl Play {
         self.tables.last().expect("there is one from the beginning")
     }
 
-    fn request(&mut self, command: Command) -> Entry {
+    fn request(&mut self, command: Command) -> ActionEntry {
         self.sequence += 1;
         let id = RequestId { server: ServerId::new(1), incarnation: Incarnation::new(1), sequence: Sequence::new(self.sequence) };
         let request = Some(Request { id, floor: Sequence::new(1), notices_seen: NoticeNumber::new(0) });
-        Entry { at: LogTime::ZERO, request, command }
+        ActionEntry::new(LogTime::ZERO, request, command.into())
     }
 
-    fn enter(&mut self, entry: &Entry) -> Verdict {
+    fn enter(&mut self, entry: &ActionEntry) -> Verdict {
         let mut table = self.table().clone();
         let index = self.tables.len() as u64;
-        self.answers.extend(replies(table.apply(entry)).map(|(to, answer)| (to, index, answer)));
+        self.answers.extend(replies(table.apply_action(entry)).map(|(to, answer)| (to, index, answer)));
         self.tables.push(table);
         self.entered.insert(id(entry));
         self.witness.enter(index, std::slice::from_ref(entry)).map(drop)
     }
 
     /// Everybody wants the same file, so that the answers depend on the order.
-    fn wish(&mut self, number: usize, wish: u8) -> Entry {
+    fn wish(&mut self, number: usize, wish: u8) -> ActionEntry {
         let Client { session, ref opens, .. } = self.clients[number];
         let key = LeaseKey::from_u128(1);
         let command = match (wish % 8, opens.last()) {
@@ -166,7 +167,7 @@ impl Play {
             (Step::TellOld(ago), Some(place)) => {
                 let entry = &self.history[place].entry;
                 let mut old = self.tables[self.tables.len().saturating_sub(ago + 1).max(CLIENTS + 1)].clone();
-                if let Some((_, answer)) = replies(old.apply(entry)).find(|(to, _)| *to == id(entry)) {
+                if let Some((_, answer)) = replies(old.apply_action(entry)).find(|(to, _)| *to == id(entry)) {
                     self.tell(number, place, None, &answer)?;
                 }
             }
@@ -181,7 +182,7 @@ impl Play {
         if let Ok(Outcome::Opened { open, .. }) = answer {
             client.opens.push(*open);
         }
-        if let (Command::Close { open, .. }, Ok(_)) = (&self.history[place].entry.command, answer) {
+        if let (Action::Command(Command::Close { open, .. }), Ok(_)) = (&self.history[place].entry.action, answer) {
             client.opens.retain(|other| other != open);
         }
         let to = id(&self.history[place].entry);
@@ -235,8 +236,9 @@ fn a_window_without_an_order_is_found_when_the_next_begins() {
     let close = Command::Close { session: play.clients[0].session, open: *open };
     let (first, second) = (play.request(close.clone()), play.request(close));
     let (before, mut between) = (play.table().clone(), play.table().clone());
-    drop(between.apply(&first));
-    let answer = |table: &State, entry: &Entry| replies(table.clone().apply(entry)).next().expect("it is answered at once");
+    drop(between.apply_action(&first));
+    let answer =
+        |table: &State, entry: &ActionEntry| replies(table.clone().apply_action(entry)).next().expect("it is answered at once");
     for (table, fits) in [(&between, true), (&before, false)] {
         let mut windows = Windows::default();
         let sent = |to| Some(Duration::from_secs(if to == id(&first) { 1 } else { 3 }));

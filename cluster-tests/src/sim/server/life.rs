@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use lease::{
-    Break, ClientGuid, Command, ConnectionId, Generation, Incarnation, LeaseKey, NoticeNumber, OpenId, Promises, Request,
+    Action, Break, ClientGuid, Command, ConnectionId, Generation, Incarnation, LeaseKey, NoticeNumber, OpenId, Promises, Request,
     RequestId, Sequence, ServerId,
 };
 use tenure_sdk::{FreeUses, PendingCall};
@@ -172,12 +172,12 @@ impl Life {
     }
 
     /// What has not been sent to the node at hand.
-    pub(super) fn unsent(&mut self) -> Vec<(Request, Command)> {
+    pub(super) fn unsent(&mut self) -> Vec<(Request, Action)> {
         let unsent = self.pending.values_mut().filter(|pending| !pending.sent);
         unsent
             .map(|pending| {
                 pending.sent = true;
-                (pending.request, pending.command.clone())
+                (pending.request, pending.command.clone().into())
             })
             .collect()
     }

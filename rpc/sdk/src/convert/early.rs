@@ -73,9 +73,9 @@ pub fn newer_action_from(command: Option<&Wire>) -> Result<Action, BadField> {
     })
 }
 
-/// The command for the wire. None if this version of the SDK does not know it.
-pub(crate) fn early_command_to(command: EarlyCommand) -> Option<Wire> {
-    Some(match command {
+/// The command for the wire.
+pub(crate) fn early_command_to(command: EarlyCommand) -> Wire {
+    match command {
         EarlyCommand::Borrow { folder, path, for_changes } => {
             Wire::BorrowFirmly(pb::BorrowFirmly { folder: Some(file_key_to(&folder.key())), path: path.to_string(), for_changes })
         }
@@ -92,8 +92,7 @@ pub(crate) fn early_command_to(command: EarlyCommand) -> Option<Wire> {
         EarlyCommand::Reclaim { id, seal, open } => {
             Wire::ReclaimOpen(Box::new(pb::ReclaimOpen { id: id.get(), seal: seal.0.into(), open: Some(open_to(*open)) }))
         }
-        _ => return None,
-    })
+    }
 }
 
 /// The command for the wire. None if this version of the SDK does not know it.

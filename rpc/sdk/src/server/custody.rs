@@ -38,8 +38,7 @@ impl Server {
     /// Sends a request about early answers, and waits for its answer.
     #[doc(hidden)]
     pub async fn call_early(&self, command: EarlyCommand) -> Result<(), CallError> {
-        let unknown = || CallError::Invalid("command: this version of the SDK does not know it".to_owned());
-        self.begin(Outgoing::Action(early_command_to(command).ok_or_else(unknown)?), |_, _| Ok(())).finish().await
+        self.begin(Outgoing::Action(early_command_to(command)), |_, _| Ok(())).finish().await
     }
 
     /// Waits until the table has answered the record of an open. Returns at once unless the open is

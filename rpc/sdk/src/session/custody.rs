@@ -13,19 +13,13 @@ use crate::{Evicted, Notice};
 impl Session {
     /// Adds a request. It is held back while early answers about the same thing are not in the log.
     pub(super) fn add(&mut self, sequence: u64, command: Outgoing, asker: Asker) {
-        let held = self.custodian.with(|custodian, _| match &command {
-            Outgoing::Command(wire) => {
-                command_from(Some(wire)).is_ok_and(|command| !custodian.admit(Sequence::new(sequence), &command))
-            }
-            Outgoing::Intent(wire) => {
-                matches!(action_from(Some(wire)), Ok(Action::Intent(command)) if !custodian.admit_intent(Sequence::new(sequence), &command))
-            }
-            Outgoing::Action(wire) => match newer_action_from(Some(wire)) {
-                Ok(Action::Early(command)) => !custodian.admit_early(Sequence::new(sequence), &command),
-                Ok(Action::Failover(command)) => !custodian.admit_failover(Sequence::new(sequence), command),
-                Ok(Action::Intent(command)) => !custodian.admit_intent(Sequence::new(sequence), &command),
-                _ => false,
-            },
+        let held = self.custodian.with(|custodian, _| {
+            let action = match &command {
+                Outgoing::Command(wire) => command_from(Some(wire)).map(Action::Command),
+                Outgoing::Intent(wire) => action_from(Some(wire)),
+                Outgoing::Action(wire) => newer_action_from(Some(wire)),
+            };
+            action.is_ok_and(|action| !custodian.admit(Sequence::new(sequence), &action))
         });
         self.table.add(sequence, command, asker);
         if held == Some(true) {
@@ -54,7 +48,7 @@ impl Session {
                 let record = IntentCommand::Repeat(RepeatCommand::NoteDone(change));
                 self.ask(Outgoing::Action(ActionWire::AboutRepeat(record.to_bytes())), Asker::Nobody);
             }
-            if let Some(report) = report.and_then(early_command_to) {
+            if let Some(report) = report.map(early_command_to) {
                 self.ask(Outgoing::Action(report), Asker::Nobody);
             } else if actions.is_empty() {
                 break;
