@@ -26,7 +26,6 @@ pub use readiness::{Readiness, Ready};
 #[doc(hidden)]
 pub use server::access::{as_administrator, caller_name, calling_person};
 #[doc(hidden)]
-pub use server::operator_keys::operator_key;
 pub use server::{
     Activity, Incoming, Listener, ServeError, ServeOptions, caller, for_caller, incoming, serve, serve_connections, serve_with,
 };

@@ -4,7 +4,6 @@ pub(crate) mod access;
 mod activity;
 mod health;
 mod incoming;
-pub(crate) mod operator_keys;
 mod tally;
 
 use std::io;

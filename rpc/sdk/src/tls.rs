@@ -286,6 +286,9 @@ pub struct Caller {
     pub address: Option<SocketAddr>,
     /// What he has proven to be; none if there was no TLS, and nobody can prove anything.
     pub roles: Option<Arc<[Role]>>,
+    /// The public key with which an operator has connected. None for any other caller, and without
+    /// TLS.
+    pub operator_key: Option<Arc<[u8]>>,
 }
 
 impl Caller {

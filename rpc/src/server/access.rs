@@ -207,7 +207,7 @@ pub fn calling_person() -> Option<String> {
 
 /// Runs work with the role admin, for an administrator whose password the node has checked.
 pub fn as_administrator<F: Future>(name: &str, from: SocketAddr, work: F) -> impl Future<Output = F::Output> + use<F> {
-    let caller = Caller { address: Some(from), roles: Some(Arc::new([Role::Admin])) };
+    let caller = Caller { address: Some(from), roles: Some(Arc::new([Role::Admin])), operator_key: None };
     CALL.scope(Call { caller, person: Some(name.into()), activity: Activity::default() }, work)
 }
 

@@ -16,7 +16,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::transport::server::Connected;
 
 use super::tally::Tally;
-use crate::tls::{Caller, Tls};
+use crate::tls::{Caller, Role, Tls};
 use tenure_sdk::Connection;
 use tenure_sdk::tls::Judged;
 
@@ -96,16 +96,16 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
 
 /// Finds out who it is; none if he does not prove it.
 async fn introduce(tls: Option<Tls>, stream: TcpStream, address: SocketAddr) -> Option<(Connection, Caller)> {
-    let Some(tls) = tls else { return Some((Box::new(stream), Caller { address: Some(address), roles: None })) };
+    let Some(tls) = tls else { return Some((Box::new(stream), Caller { address: Some(address), ..Caller::default() })) };
     let refused = match tokio::time::timeout(HANDSHAKE_WITHIN, tls.accept_and_judge(stream)).await {
         Ok(Ok(Judged { roles: Some(roles), .. })) if roles.is_empty() => {
             "the peer's certificate names no role in this cluster, or none that its authority may give".to_owned()
         }
         // Each call with a revoked certificate is refused, and so its holder learns why.
         Ok(Ok(Judged { connection, roles, key })) => {
-            let roles = roles.unwrap_or_default().into();
-            super::operator_keys::note(&roles, key);
-            return Some((connection, Caller { address: Some(address), roles: Some(roles) }));
+            let roles: Arc<[Role]> = roles.unwrap_or_default().into();
+            let operator_key = if roles.contains(&Role::Admin) { Some(key.into()) } else { None };
+            return Some((connection, Caller { address: Some(address), roles: Some(roles), operator_key }));
         }
         // The node has refused nothing. A peer that stops or gives up does this, and so does a check of the port.
         Ok(Err(error)) if matches!(error.kind(), UnexpectedEof | ConnectionReset | ConnectionAborted | BrokenPipe) => {

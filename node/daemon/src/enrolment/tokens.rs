@@ -58,8 +58,8 @@ impl CatalogNode {
     /// Carries out `CreateToken`.
     pub(crate) async fn create_token(&self) -> Result<pb::CreateTokenResponse, Status> {
         self.found().await?;
-        let makers = |key: Vec<u8>| vec![revoked_name(&id_of(&key)), Role::Node(self.config.node).to_string()];
-        let makers = &rpc::operator_key(&rpc::caller()).map(makers).unwrap_or_default();
+        let makers = |key: &[u8]| vec![revoked_name(&id_of(key)), Role::Node(self.config.node).to_string()];
+        let makers = &rpc::caller().operator_key.as_deref().map(makers).unwrap_or_default();
         let prepare = |mut draft: Draft| async move {
             let authorities = self.authorities(draft.base()).ok_or_else(|| {
                 Status::failed_precondition(

@@ -125,7 +125,7 @@ fn allowed(call: &str) -> Vec<&'static str> {
 }
 
 fn may(listener: Listener, roles: Option<&[Role]>, call: &str) -> bool {
-    let caller = Caller { address: None, roles: roles.map(Into::into) };
+    let caller = Caller { roles: roles.map(Into::into), ..Caller::default() };
     Access { listener, activity: Activity::default() }.check(&caller, &format!("/{call}")).is_ok()
 }
 
