@@ -1,14 +1,19 @@
 //! Golden scripts: every file under `lease/testscripts` is played against the table alone, and what comes of it has to be what the
 //! file says. `UPDATE_GOLDENFILES=1` writes what came of it instead; then read it, rule book in hand.
 //!
-//! Each entry is also applied to a second table that is restored from a snapshot before every entry ([`mirror`]), so that each script
-//! tests the snapshot at each of its steps. What the verbs mean is said in [`verbs`].
+//! At today's level and at the first, each entry is also applied to a second table that is restored
+//! from a snapshot before every entry ([`mirror`]), so that each script tests the snapshot at each
+//! of its steps. What the verbs mean is said in [`verbs`].
 //!
-//! A script is about the first level of the rules unless it raises them itself. Under later levels all have to go as they say too.
+//! A script is about today's level of the rules. It has to go as it says under the released levels
+//! too, so a script about a newer rule begins with `rules` and that rule's level.
+//! `ALL_RULE_LEVELS=1` plays the scripts under every level.
 
 mod args;
 mod foreign;
 mod handles;
+#[path = "../common/levels.rs"]
+mod levels;
 mod mirror;
 mod play;
 mod show;
@@ -21,6 +26,7 @@ use std::path::{Path, PathBuf};
 
 use lease::RULE_LEVEL;
 
+use crate::levels::RELEASED_LEVELS;
 use crate::play::Player;
 
 fn folder() -> PathBuf {
@@ -56,10 +62,6 @@ fn run(path: &Path, rules: u32, update: bool) -> Result<(), String> {
     }
 }
 
-/// The rule levels of the commits that must stay compatible, and the newest level.
-/// `ALL_RULE_LEVELS=1` plays the scripts under all other levels too.
-const USUAL_LEVELS: [u32; 5] = [2, 6, 11, 18, RULE_LEVEL];
-
 #[test]
 fn every_script_goes_as_it_says() {
     let update = std::env::var_os("UPDATE_GOLDENFILES").is_some_and(|value| value == "1");
@@ -69,16 +71,16 @@ fn every_script_goes_as_it_says() {
     assert!(!scripts.is_empty(), "there are scripts to play");
     let failures_under = |rules: u32| -> Vec<String> {
         let failure = |path: &PathBuf| {
-            let error = run(path, rules, update && rules == 1).err()?;
+            let error = run(path, rules, update && rules == RULE_LEVEL).err()?;
             Some(format!("{} under rules of level {rules}: {error}", path.strip_prefix(folder()).unwrap_or(path).display()))
         };
         scripts.iter().filter_map(failure).collect()
     };
-    // The first level can rewrite the scripts, so it runs before the others read them.
-    let mut failed = failures_under(1);
+    // Today's level can rewrite the scripts, so it runs before the others read them.
+    let mut failed = failures_under(RULE_LEVEL);
     std::thread::scope(|scope| {
-        let is_chosen = |level: &u32| USUAL_LEVELS.contains(level) || std::env::var_os("ALL_RULE_LEVELS").is_some();
-        let levels: Vec<_> = (2..=RULE_LEVEL).filter(is_chosen).map(|rules| scope.spawn(move || failures_under(rules))).collect();
+        let is_chosen = |level: &u32| RELEASED_LEVELS.contains(level) || std::env::var_os("ALL_RULE_LEVELS").is_some();
+        let levels: Vec<_> = (1..RULE_LEVEL).filter(is_chosen).map(|rules| scope.spawn(move || failures_under(rules))).collect();
         failed.extend(levels.into_iter().flat_map(|level| level.join().expect("a script's panic is caught")));
     });
     assert!(failed.is_empty(), "{} of {} scripts went otherwise:\n{}", failed.len(), scripts.len(), failed.join("\n"));

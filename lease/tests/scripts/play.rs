@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use goldenscript::Context;
 use lease::{
-    ActionEntry, Command, Generation, Incarnation, LeaseRequest, LeaseRequestV2, Lock, Open, Operation, RangeLock, ShareId,
-    ShareSettings, Unlock,
+    ActionEntry, Command, Generation, Incarnation, LeaseRequest, LeaseRequestV2, Lock, Open, Operation, RULE_LEVEL, RangeLock,
+    ShareId, ShareSettings, Unlock,
 };
 
 use crate::args::{Bits, Key, LockKind, Seat, Seconds, Server, Span, seconds};
@@ -50,11 +50,11 @@ impl Player {
     /// An empty table that follows the rules of this level.
     pub(crate) fn under(rules: u32) -> Player {
         let mut world = World::default();
-        if rules > world.state.rule_level() {
-            world.unasked(Command::RaiseRules { level: rules });
-            // Under the first rules it is mirrored: what a table is restored from does not depend on the level.
-            world.forget_mirror();
+        // The mirror takes most of the time, so only the level that users run and the first have it.
+        if rules == RULE_LEVEL || rules == 1 {
+            world.start_mirror();
         }
+        world.unasked(Command::RaiseRules { level: rules });
         Player { rules, world, waiting: BTreeMap::new() }
     }
 

@@ -66,8 +66,8 @@ struct Handle {
 #[derive(Debug, Default)]
 pub(crate) struct World {
     pub(crate) state: State,
-    mirror: Mirror,
-    crowded: bool,
+    /// None if the script is played without the second table.
+    mirror: Option<Mirror>,
     clock: LogTime,
     servers: BTreeMap<Server, Life>,
     chairs: BTreeMap<Seat, Chair>,
@@ -98,9 +98,9 @@ impl World {
         self.enter(&entry)
     }
 
-    /// Plays on without the second table.
-    pub(crate) fn forget_mirror(&mut self) {
-        self.crowded = true;
+    /// From here on a second table follows each entry.
+    pub(crate) fn start_mirror(&mut self) {
+        self.mirror = Some(Mirror::of(&self.state));
     }
 
     /// Enters a command of the cluster itself.
@@ -112,8 +112,8 @@ impl World {
     /// Applies the entry here and to the mirror, and learns the names of what it brought.
     pub(crate) fn enter(&mut self, entry: &ActionEntry) -> Vec<Effect> {
         let effects = self.state.apply_action(entry);
-        if !self.crowded {
-            self.mirror.follow(&self.state, entry, &effects);
+        if let Some(mirror) = &mut self.mirror {
+            mirror.follow(&self.state, entry, &effects);
         }
         for effect in &effects {
             match effect {
@@ -310,10 +310,11 @@ impl World {
 
     /// Lets a crowd in without a look at the mirror, which would take long, until `enter` has seen all of it.
     pub(crate) fn let_in(&mut self, enter: impl FnOnce(&mut World)) {
-        self.crowded = true;
+        let mirror = self.mirror.take();
         enter(self);
-        self.crowded = false;
-        self.mirror.catch_up(&self.state);
+        if mirror.is_some() {
+            self.start_mirror();
+        }
     }
 
     /// Gives up on all requests without an answer.
