@@ -4,9 +4,15 @@
 //! A line has three parts: the ids of the cases that it stands for (cases that differ in a dialect only are one line), the set-up, whose
 //! steps have to succeed and to disturb nobody, and the steps, each with all that comes of it, in order.
 
+#[path = "../common/levels.rs"]
+mod levels;
 mod play;
 mod table;
 mod tell;
+
+use lease::RULE_LEVEL;
+
+use crate::levels::RELEASED_LEVELS;
 use crate::play::Player;
 use crate::table::{Case, Group};
 
@@ -17,8 +23,8 @@ fn groups() -> Vec<Group> {
 }
 
 /// Plays a case. What the table has no words for yet is told apart from what goes wrong.
-fn play(case: &Case) -> Result<(), Trouble> {
-    let mut player = Player::new();
+fn play(case: &Case, level: u32) -> Result<(), Trouble> {
+    let mut player = Player::under(level);
     for step in &case.setup {
         let told = player.step(step)?;
         // Whoever asks for caching there has to be granted all of it.
@@ -49,9 +55,10 @@ fn every_case_goes_as_the_rules_say() {
     let mut wrong = Vec::new();
     for group in groups() {
         for case in &group.cases {
-            match play(case) {
-                Ok(()) => {}
-                Err(Trouble::Wrong(how)) => wrong.push(format!("{} {}: {how}", group.name, case.ids.join(" "))),
+            for level in RELEASED_LEVELS.into_iter().chain([RULE_LEVEL]) {
+                if let Err(Trouble::Wrong(how)) = play(case, level) {
+                    wrong.push(format!("{} {} at rule level {level}: {how}", group.name, case.ids.join(" ")));
+                }
             }
         }
     }
@@ -87,7 +94,7 @@ fn no_case_is_left_out_or_listed_twice() {
 /// A runner that does not look would find nothing wrong here either.
 #[test]
 fn a_wrong_expectation_is_found() {
-    let fails = |line: &str| match play(&table::read(&format!("group G 1\n{line}\n"))[0].cases[0]) {
+    let fails = |line: &str| match play(&table::read(&format!("group G 1\n{line}\n"))[0].cases[0], RULE_LEVEL) {
         Err(Trouble::Wrong(how)) => how,
         other => panic!("{line}: {other:?}"),
     };

@@ -56,9 +56,11 @@ pub(crate) struct Player {
 }
 
 impl Player {
-    pub(crate) fn new() -> Player {
+    pub(crate) fn under(level: u32) -> Player {
+        let mut state = State::new();
+        drop(state.apply_action(&ActionEntry::new(LogTime::ZERO, None, Command::RaiseRules { level }.into())));
         let mut player = Player {
-            state: State::new(),
+            state,
             sequence: 0,
             sessions: BTreeMap::new(),
             handles: BTreeMap::new(),

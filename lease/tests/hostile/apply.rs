@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use fuzz_input::Dice;
 use lease::{
-    ActionEntry, ClientGuid, Command, ConnectionId, Effect, Incarnation, LogTime, NoticeNumber, Request, RequestId, Sequence,
-    ServerId, State,
+    ActionEntry, ClientGuid, Command, ConnectionId, Effect, Incarnation, LogTime, NoticeNumber, RULE_LEVEL, Request, RequestId,
+    Sequence, ServerId, State,
 };
 
 use super::entries::Author;
@@ -18,6 +18,9 @@ const ENTRIES_MAX: usize = 200;
 pub(crate) fn run(data: &[u8]) -> usize {
     let (mut dice, mut author) = (Dice(data), Author::default());
     let (mut state, mut applier, mut done) = (State::new(), Applier::default(), 0);
+    // The length chooses the level, so that no byte of the corpus changes its meaning.
+    let level = if data.len().is_multiple_of(4) { 1 } else { RULE_LEVEL };
+    applier.apply(&mut state, &ActionEntry::new(LogTime::ZERO, None, Command::RaiseRules { level }.into()));
     for server in 0..3 {
         for entry in start(server) {
             author.read(&applier.apply(&mut state, &entry));

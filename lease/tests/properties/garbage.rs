@@ -12,6 +12,7 @@ use lease::{
 use proptest::collection::vec;
 use proptest::prelude::*;
 
+use crate::first_level;
 use crate::foreign;
 use crate::handles;
 use crate::seen::{Seen, try_all};
@@ -248,7 +249,7 @@ fn entry() -> BoxedStrategy<ActionEntry> {
 }
 
 /// The servers and sessions that the small numbers name, so that not everything is refused at the door.
-fn beginning() -> Vec<ActionEntry> {
+fn beginning(level: u32) -> Vec<ActionEntry> {
     let request = |server: u64, sequence: u64| {
         Some(Request {
             id: RequestId { server: ServerId::new(server), incarnation: Incarnation::new(1), sequence: Sequence::new(sequence) },
@@ -256,7 +257,7 @@ fn beginning() -> Vec<ActionEntry> {
             notices_seen: NoticeNumber::new(0),
         })
     };
-    let mut entries = Vec::new();
+    let mut entries = vec![ActionEntry::new(LogTime::ZERO, None, Command::RaiseRules { level }.into())];
     for server in 0..3 {
         let ttl = Duration::from_secs(600);
         entries.push(ActionEntry::new(LogTime::ZERO, request(server, 1000), Command::StartServer { ttl }.into()));
@@ -315,12 +316,12 @@ const ABOUT: [&str; 36] = [
 /// Nothing that can be entered makes the table panic, breaks an invariant, or makes two tables differ.
 #[test]
 fn nothing_is_too_odd() {
-    try_all(&vec(entry(), 1..170), file!(), &ABOUT, |entries| {
+    try_all(&(vec(entry(), 1..170), first_level()), file!(), &ABOUT, |(entries, level)| {
         let mut state = State::new();
         let mut twin = State::new();
         let mut applier = Applier::default();
         let mut seen = Seen::default();
-        for entry in beginning().iter().chain(entries) {
+        for entry in beginning(*level).iter().chain(entries) {
             let effects = applier.apply(&mut state, entry);
             seen.note(&effects);
             assert_eq!(twin.apply_action(entry), effects);

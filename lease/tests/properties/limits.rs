@@ -8,6 +8,8 @@ use lease::{
     RequestId, Sequence, ServerId, State,
 };
 
+use crate::todays_table;
+
 const TTL: Duration = Duration::from_secs(600);
 
 /// What a request of a server comes to; its floor never rises.
@@ -24,7 +26,7 @@ fn ask(state: &mut State, server: u64, sequence: usize, command: Command) -> Res
 
 #[test]
 fn so_many_answers_are_remembered() {
-    let mut state = State::new();
+    let mut state = todays_table();
     assert!(ask(&mut state, 1, 1, Command::StartServer { ttl: TTL }).is_ok());
     for sequence in 2..=ANSWERS_PER_SERVER_MAX {
         assert!(ask(&mut state, 1, sequence, Command::RenewServer).is_ok());
@@ -38,7 +40,7 @@ fn so_many_answers_are_remembered() {
 
 #[test]
 fn so_many_servers_are_known() {
-    let mut state = State::new();
+    let mut state = todays_table();
     let last = SERVERS_MAX as u64;
     for server in 1..=last {
         assert!(ask(&mut state, server, 1, Command::StartServer { ttl: TTL }).is_ok());
@@ -56,7 +58,7 @@ fn so_many_servers_are_known() {
 
 #[test]
 fn so_many_sessions_are_one_servers() {
-    let mut state = State::new();
+    let mut state = todays_table();
     assert!(ask(&mut state, 1, 1, Command::StartServer { ttl: TTL }).is_ok());
     let session = |number: usize| {
         let (client, connection) = (ClientGuid::from_u128(number as u128), ConnectionId::new(number as u64));
@@ -74,7 +76,7 @@ fn so_many_sessions_are_one_servers() {
 /// No floor is above the last sequence: what it came to would outlive its server, and be missing in a snapshot whose hash counts it.
 #[test]
 fn the_answer_to_the_last_sequence_ends_with_its_life() {
-    let mut state = State::new();
+    let mut state = todays_table();
     assert!(ask(&mut state, 1, 1, Command::StartServer { ttl: TTL }).is_ok());
     assert!(ask(&mut state, 1, usize::MAX, Command::RenewServer).is_ok());
     assert_eq!(ask(&mut state, 1, 2, Command::StopServer), Ok(Outcome::Stopped));

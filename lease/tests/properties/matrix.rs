@@ -8,6 +8,8 @@ use lease::{
     ServerId, SessionId, Share, State, VolumeId,
 };
 
+use crate::todays_table;
+
 const ALL: [Caching; 5] = [Caching::None, Caching::R, Caching::RH, Caching::RW, Caching::RWH];
 const DISPOSITIONS: [Disposition; 3] = [Disposition::Keep, Disposition::Overwrite, Disposition::Supersede];
 const REAL: Access = Access(0x001f_01ff);
@@ -36,7 +38,7 @@ struct Table {
 
 impl Table {
     fn new() -> Table {
-        let mut table = Table { state: State::new(), next: 1 };
+        let mut table = Table { state: todays_table(), next: 1 };
         let effects = table.request(Command::StartServer { ttl: Duration::from_secs(600) });
         assert!(matches!(effects[..], [Effect::Reply { outcome: Ok(Outcome::Alive { .. }), .. }]));
         table

@@ -15,6 +15,7 @@ use lease::{
 
 use crate::action::{Action, Answer, Opening, actions};
 use crate::belief::{Beliefs, Held, Owner};
+use crate::first_level;
 use crate::owed::Debts;
 use crate::seen::{Seen, try_all};
 use crate::snapshot::Applier;
@@ -344,8 +345,9 @@ const ABOUT: [&str; 37] = [
 
 #[test]
 fn no_promise_is_broken() {
-    try_all(&actions(), file!(), &ABOUT, |actions| {
+    try_all(&(actions(), first_level()), file!(), &ABOUT, |(actions, level)| {
         let mut play = Play::default();
+        play.act(&Action::Raise(*level));
         for action in actions {
             play.act(action);
         }
