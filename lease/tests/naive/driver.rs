@@ -7,10 +7,11 @@ use std::time::Duration;
 use lease::{
     Access, ActionEntry, ByteRange, Caching, ClientGuid, Command, ConnectionId, Disposition, Effect, Epoch, FileId, FileKey,
     Incarnation, LeaseKey, LeaseRequest, LeaseRequestV2, Lock, LockSequence, LogTime, NoticeNumber, Open, OpenId, Operation,
-    OplockLevel, RangeLock, Request, RequestId, Sequence, ServerId, SessionId, Settings, Share, ShareId, ShareSettings, Unlock,
-    VolumeId,
+    OplockLevel, RULE_LEVEL, RangeLock, Request, RequestId, Sequence, ServerId, SessionId, Settings, Share, ShareId, ShareSettings,
+    Unlock, VolumeId,
 };
 
+use crate::levels::RELEASED_LEVELS;
 use crate::model::Model;
 use crate::rng::Rng;
 
@@ -100,7 +101,8 @@ impl Driver {
 
     /// What a history begins with.
     pub(crate) fn prologue(&mut self) -> Vec<ActionEntry> {
-        let mut entries = Vec::new();
+        let level = if self.rng.percent(75) { RULE_LEVEL } else { self.rng.pick(&RELEASED_LEVELS).expect("there are some") };
+        let mut entries = vec![ActionEntry::new(self.at, None, Command::RaiseRules { level }.into())];
         for server in 0..SERVERS {
             entries.push(self.entry(server, Command::StartServer { ttl: self.ttl }));
         }
@@ -200,7 +202,7 @@ impl Driver {
         let number = if folder { self.folder() } else { self.rng.below(self.files) };
         let share = if self.rng.percent(self.sociable) { 7 } else { self.rng.below(8) };
         let wrong = self.rng.below(400);
-        // A stream is a file of its own, but for who replaces the whole file.
+        // A stream is a file of its own, but for who replaces or deletes the whole file.
         let stream = self.folders && !folder && self.rng.percent(15);
         let oplock = if self.rng.percent(self.oplocked) && !folder { self.rng.pick(&LEVELS) } else { None };
         let leased = wrong == 3 || oplock.is_none() && self.rng.percent(self.leased);

@@ -2,11 +2,15 @@
 //! and both have to come to the same effects, word for word.
 //! Who is no client of SMB is not in it, and no server uses files freely: that is looked after by scripts, by the properties and by simulations.
 //!
+//! Three histories of four run at today's rule level, and the others at a released one.
+//!
 //! `NAIVE_COMMANDS` says how many commands to play instead of the usual number, `NAIVE_SEED` where to begin. A difference is
 //! reported with the shortest history that still shows it ([`compare::shrink`]).
 
 mod compare;
 mod driver;
+#[path = "../common/levels.rs"]
+mod levels;
 mod model;
 mod rng;
 mod tally;

@@ -2,7 +2,8 @@
 //!
 //! Everything is in plain lists. Nothing is indexed or remembered that can be found by looking through all of it again. One concern a
 //! file: [`open`] is CREATE, [`operate`] what is done through an open, [`breaks`] what is taken from a lease and how it ends, [`oplock`] the same of oplocks, [`lock`] byte-range locks, [`queue`] who waits, [`ends`] how sessions end, [`deletion`] which files go, [`directory`] what directories hear of and who is in the way of a rename, [`servers`]
-//! how servers do, [`policy`] what shares and operators say, [`reach`] how clients are told.
+//! how servers do, [`policy`] what shares and operators say, [`reach`] how clients are told,
+//! [`streams`] what the deletion of a file has to do with its streams.
 
 mod breaks;
 mod deletion;
@@ -18,6 +19,7 @@ mod queue;
 mod reach;
 mod rights;
 mod servers;
+mod streams;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -188,6 +190,8 @@ pub(crate) type Owner = (ClientGuid, Option<LeaseKey>);
 /// The model.
 #[derive(Debug, Clone)]
 pub(crate) struct Model {
+    /// The rule level.
+    level: u32,
     pub(crate) now: LogTime,
     pub(crate) timeout: Duration,
     settings: Settings,
@@ -222,6 +226,7 @@ pub(crate) struct Model {
 impl Model {
     pub(crate) fn new() -> Model {
         Model {
+            level: 1,
             now: LogTime::ZERO,
             timeout: Duration::from_secs(35),
             settings: Settings::default(),
@@ -263,7 +268,10 @@ impl Model {
     fn forget_files(&mut self) {
         let (handles, queue) = (&self.handles, &self.queue);
         self.files.retain(|file| {
-            handles.iter().any(|handle| handle.file == file.key) || queue.iter().any(|waiting| waiting.file == file.key)
+            // A marked file stays for the opens of its streams.
+            file.delete_pending
+                || handles.iter().any(|handle| handle.file == file.key)
+                || queue.iter().any(|waiting| waiting.file == file.key)
         });
     }
 

@@ -30,10 +30,10 @@ impl Model {
     /// it, or another one if it does not live. Returns whether that is so.
     ///
     /// Who closed it by CLOSE knows from the answer.
-    fn last_handle_ended(&mut self, of: &FileKey, server: ServerId, by_close: bool) -> bool {
+    pub(super) fn last_handle_ended(&mut self, of: &FileKey, server: ServerId, by_close: bool) -> bool {
         let file = self.files.iter().find(|file| file.key == *of);
         let Some(File { name, directory, .. }) = file.filter(|file| file.delete_pending).cloned() else { return false };
-        if self.handles.iter().any(|handle| handle.file == *of) {
+        if self.handles.iter().any(|handle| handle.file == *of) || self.is_kept_by_stream(of) {
             return false;
         }
         self.file(of).delete_pending = false;
@@ -50,12 +50,14 @@ impl Model {
     pub(super) fn ended(&mut self, handle: &Handle, server: ServerId, by_close: bool) -> bool {
         let key = self.files.iter().find(|file| file.key == handle.file).and_then(|file| file.delete_key);
         let goes = self.last_handle_ended(&handle.file, server, by_close);
+        self.claim_stream_handles(handle);
         if goes {
             // Who asked for it and who closes last have to name the same lease.
             self.child_changed(&handle.file, handle.parent, key.filter(|key| Some(*key) == handle.parent_key));
         } else if handle.modified {
             self.child_changed(&handle.file, handle.parent, handle.parent_key);
         }
+        self.delete_after_stream(handle, server);
         goes
     }
 

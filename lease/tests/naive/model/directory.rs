@@ -126,7 +126,7 @@ impl Model {
     }
 
     /// Who caches his handle is asked for it, and may close it; nobody else will.
-    fn ask_to_go(&self, handle: &Handle) -> Option<Demand> {
+    pub(super) fn ask_to_go(&self, handle: &Handle) -> Option<Demand> {
         let of = (handle.client, handle.key);
         if let Some(lease) = self.leases.iter().find(|lease| super::owns(of, lease)) {
             return lease.state.handles().then(|| Demand::Lease { of, leaves: lease.state.without_handles(), wait: true });

@@ -27,16 +27,16 @@ impl Model {
         if open.created {
             self.child_changed(&open.file, open.parent, parent_key(open)); // whatever comes of the open
         }
-        match self.attempt(open) {
+        let behind = match self.attempt(open) {
             Verdict::Answered(outcome) => {
                 self.wake();
-                self.reply(request, outcome);
+                return self.reply(request, outcome);
             }
-            Verdict::Waits | Verdict::WaitsBehind(_) => {
-                self.park(request, open.session, open.file.clone(), self.owner(open), (Task::Open(open.clone()), None));
-                self.wake();
-            }
-        }
+            Verdict::Waits => None,
+            Verdict::WaitsBehind(file) => Some(file),
+        };
+        self.park(request, open.session, open.file.clone(), self.owner(open), (Task::Open(open.clone()), behind));
+        self.wake();
     }
 
     fn owner(&self, open: &Open) -> Owner {
@@ -49,6 +49,14 @@ impl Model {
         let named = (owner.0, open.lease.map(|lease| lease.key));
         if self.leases.iter().any(|lease| owns(named, lease) && lease.file != open.file) {
             return Verdict::Answered(Err(Rejection::KeyOnOtherFile)); // LS-004
+        }
+        // Nobody is broken for a file that refuses the open anyway. A marked stream is a known gap:
+        // it refuses only after this step (docs/conformance.md).
+        let is_refused = self.refused_for_deletion(&open.file).is_some() || self.deletes_a_kept_stream(open);
+        if (open.file.stream.is_some() || !is_refused)
+            && let Some(verdict) = self.meet_other_streams(open)
+        {
+            return verdict;
         }
         let file = self.files.iter().find(|file| file.key == open.file).map(|file| file.directory);
         let debt = self.debts.iter().find(|debt| debt.file == open.file).map(|debt| debt.directory);

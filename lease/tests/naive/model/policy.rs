@@ -20,6 +20,8 @@ impl Model {
         if let Command::Configure(settings) = command {
             self.timeout = settings.break_timeout;
             self.settings = settings.clone();
+        } else if let Command::RaiseRules { level } = command {
+            self.level = self.level.max(*level);
         } else if let Command::BreakLease { client, key, into } = command {
             self.break_lease((*client, *key), *into);
         } else if let Command::Evict { client } = command {

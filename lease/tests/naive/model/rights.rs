@@ -34,13 +34,18 @@ impl Rights {
     }
 
     /// Whether it takes part in share modes at all (LS-190).
-    const fn shares(self) -> bool {
+    pub(crate) const fn shares(self) -> bool {
         self.0 & (READ | WRITE | DELETE) != 0
     }
 
     /// Whether data is read with it.
     pub(crate) const fn reads(self) -> bool {
         self.0 & READ != 0
+    }
+
+    /// Whether the file can be deleted with it.
+    pub(crate) const fn deletes(self) -> bool {
+        self.0 & DELETE != 0
     }
 
     /// Whether the file is changed with it, or goes.
