@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use lease::{
     Action, ActionEntry, Break, ClientGuid, Command, CustodyChange, Effect, LogTime, NoticeNumber, Outcome, RULE_LEVEL, Rejection,
-    RequestId, Settings, ShareSettings, State,
+    Request, RequestId, Settings, ShareSettings, State,
 };
 
 use crate::client::{AVAILABLE_SHARE, Client, Kind};
@@ -27,6 +27,8 @@ pub(crate) type Answer = Result<Outcome, Rejection>;
 
 pub(crate) struct World {
     pub(crate) state: State,
+    /// The table of a node that has read a snapshot after the last round.
+    restored: State,
     pub(crate) rng: Rng,
     pub(crate) now: u64,
     pub(crate) servers: Vec<Server>,
@@ -57,6 +59,7 @@ impl World {
         let clients = (1..=2 + seed % 3).map(client).collect();
         World {
             state: State::new(),
+            restored: State::new(),
             rng,
             now: 0,
             servers: (0..SERVERS).map(|_| Server::default()).collect(),
@@ -83,8 +86,16 @@ impl World {
                 _ => self.run_program(),
             }
             self.state.check().unwrap();
+            self.restore_anew();
         }
         self.marks
+    }
+
+    /// No script can strand an open, so this is where a snapshot has to prove that it keeps one.
+    fn restore_anew(&mut self) {
+        assert_eq!(self.restored.hash(), self.state.hash(), "a restored table ends as the one that never stopped");
+        let view = self.state.view();
+        self.restored = State::restore(view.groups().flat_map(|group| view.records(&group))).unwrap();
     }
 
     pub(crate) fn mark(&mut self, mark: &'static str) {
@@ -131,16 +142,21 @@ impl World {
     }
 
     fn order(&mut self, command: Command) {
-        let effects = self.state.apply_action(&ActionEntry::new(LogTime::from_millis(self.now), None, command.into()));
-        self.take_effects(effects);
+        self.enter(None, command.into());
     }
 
     fn send(&mut self, server: usize, action: Action) -> RequestId {
         let request = self.servers[server].next_request(server);
         self.note(format_args!("s{}: {action}", server + 1));
-        let effects = self.state.apply_action(&ActionEntry::new(LogTime::from_millis(self.now), Some(request), action));
-        self.take_effects(effects);
+        self.enter(Some(request), action);
         request.id
+    }
+
+    fn enter(&mut self, request: Option<Request>, action: Action) {
+        let entry = ActionEntry::new(LogTime::from_millis(self.now), request, action);
+        let effects = self.state.apply_action(&entry);
+        assert_eq!(self.restored.apply_action(&entry), effects, "a restored table answers as the one that never stopped");
+        self.take_effects(effects);
     }
 
     /// Sends a request that waits for no client. It may wait for other servers.
