@@ -27,8 +27,9 @@ pub(crate) type Answer = Result<Outcome, Rejection>;
 
 pub(crate) struct World {
     pub(crate) state: State,
-    /// The table of a node that has read a snapshot after the last round.
-    restored: State,
+    /// The table of a node that has read a snapshot after the last round. It makes a run
+    /// several times slower, so only one seed in four has it.
+    restored: Option<State>,
     pub(crate) rng: Rng,
     pub(crate) now: u64,
     pub(crate) servers: Vec<Server>,
@@ -59,7 +60,7 @@ impl World {
         let clients = (1..=2 + seed % 3).map(client).collect();
         World {
             state: State::new(),
-            restored: State::new(),
+            restored: if seed.is_multiple_of(4) { Some(State::new()) } else { None },
             rng,
             now: 0,
             servers: (0..SERVERS).map(|_| Server::default()).collect(),
@@ -93,9 +94,10 @@ impl World {
 
     /// No script can strand an open, so this is where a snapshot has to prove that it keeps one.
     fn restore_anew(&mut self) {
-        assert_eq!(self.restored.hash(), self.state.hash(), "a restored table ends as the one that never stopped");
+        let Some(restored) = &mut self.restored else { return };
+        assert_eq!(restored.hash(), self.state.hash(), "a restored table ends as the one that never stopped");
         let view = self.state.view();
-        self.restored = State::restore(view.groups().flat_map(|group| view.records(&group))).unwrap();
+        *restored = State::restore(view.groups().flat_map(|group| view.records(&group))).unwrap();
     }
 
     pub(crate) fn mark(&mut self, mark: &'static str) {
@@ -155,7 +157,9 @@ impl World {
     fn enter(&mut self, request: Option<Request>, action: Action) {
         let entry = ActionEntry::new(LogTime::from_millis(self.now), request, action);
         let effects = self.state.apply_action(&entry);
-        assert_eq!(self.restored.apply_action(&entry), effects, "a restored table answers as the one that never stopped");
+        if let Some(restored) = &mut self.restored {
+            assert_eq!(restored.apply_action(&entry), effects, "a restored table answers as the one that never stopped");
+        }
         self.take_effects(effects);
     }
 
