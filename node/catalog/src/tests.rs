@@ -34,7 +34,7 @@ struct Table {
 impl Table {
     fn new() -> Table {
         let mut state = State::new();
-        drop(state.apply_action(&ActionEntry { at: LogTime::ZERO, request: None, action: Command::RaiseRules { level: CATALOG_SINCE }.into() }));
+        drop(state.apply_action(&ActionEntry::new(LogTime::ZERO, None, Command::RaiseRules { level: CATALOG_SINCE }.into())));
         Table { state, now: 1000, last_plan: Plan::default() }
     }
 
