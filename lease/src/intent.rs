@@ -226,9 +226,8 @@ impl Intent {
         ForeignAccess { file: self.file.clone(), parent: Some(self.folder), operation: self.operation() }
     }
 
-    /// The command that breaks the same caching, and holds nothing. Below rule level 12 a server sends it before and after the change.
-    #[doc(hidden)]
-    pub fn without_hold(&self) -> Command {
+    /// The command that breaks the same caching, and holds nothing.
+    pub(crate) fn without_hold(&self) -> Command {
         match self.through {
             Some((session, open)) => Command::Operate { session, open, operation: self.operation() },
             None => Command::ForeignAccess(self.access()),

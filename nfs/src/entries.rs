@@ -121,7 +121,7 @@ impl Change {
     /// With a `kind` it fails for an entry of the other kind.
     pub(crate) async fn remove(self, caller: &mut Caller<'_>, folder: &Inode, name: &Name, kind: Option<Kind>) -> Result<()> {
         if !folder.share.was_done_before(caller).await?
-            && let Err(error) = folder.remove_name_of(caller, name, kind).await
+            && let Err(error) = folder.remove_name(caller, name, kind).await
             && let Err(status) = self.unless_repeated(caller, error.into(), Status::NOENT).await
         {
             return Err(refusal(caller, folder, name, status).await?);

@@ -68,11 +68,6 @@ pub struct NfsServer {
 #[derive(Debug, Clone)]
 pub struct Clients(Arc<Port>);
 
-// Programs written against commit 9c60619e may rely on these traits. They are sound, because the
-// port's mutexes guard only values that are replaced whole.
-impl std::panic::UnwindSafe for Clients {}
-impl std::panic::RefUnwindSafe for Clients {}
-
 /// The address on which a server listens, or will.
 #[derive(Debug)]
 struct Port {
@@ -153,13 +148,7 @@ impl Drop for NfsServer {
 }
 
 impl NfsServer {
-    /// Listens, and serves clients while `service` has an incarnation.
-    #[expect(clippy::unused_async, reason = "programs await it, and it needs the runtime")]
-    pub async fn start(config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> io::Result<NfsServer> {
-        NfsServer::start_on_node(NodeSettings::default(), config, service, pool)
-    }
-
-    /// Like [`NfsServer::start`], with further settings. Call it within the runtime.
+    /// Listens, and serves clients while `service` has an incarnation. Call it within the runtime.
     pub fn start_on_node(
         of_node: NodeSettings,
         config: Config,

@@ -1,6 +1,7 @@
 //! Which crate may stand on which.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
@@ -107,7 +108,7 @@ fn name_of(package: &Value) -> &str {
     package["name"].as_str().expect("a package has a name")
 }
 
-fn members() -> BTreeMap<String, Member> {
+fn packages() -> Vec<Value> {
     let output = Command::new(env!("CARGO"))
         .args(["metadata", "--no-deps", "--format-version", "1", "--offline"])
         .current_dir(root())
@@ -115,8 +116,11 @@ fn members() -> BTreeMap<String, Member> {
         .expect("cargo runs");
     assert!(output.status.success(), "cargo metadata: {}", String::from_utf8_lossy(&output.stderr));
     let metadata: Value = serde_json::from_slice(&output.stdout).expect("cargo prints JSON");
-    let packages = metadata["packages"].as_array().expect("a list of packages");
-    packages
+    metadata["packages"].as_array().expect("a list of packages").clone()
+}
+
+fn members() -> BTreeMap<String, Member> {
+    packages()
         .iter()
         .map(|package| {
             let of_kind = |dev: bool| {
@@ -154,4 +158,19 @@ fn the_state_machine_has_no_runtime_no_clock_and_no_dice() {
     let lease = members().remove("lease").expect("the crate exists");
     let banned: Vec<&&str> = NOT_IN_LEASE.iter().filter(|it| lease.used.contains(**it)).collect();
     assert!(banned.is_empty(), "lease depends on {banned:?}");
+}
+
+#[test]
+fn a_crate_has_the_name_of_its_folder() {
+    // Users know the program and the C library by these names.
+    let named_for_users = ["tenure", "tenure-client"];
+    for package in packages() {
+        let name = name_of(&package);
+        let manifest = Path::new(package["manifest_path"].as_str().expect("a path"));
+        let folder = manifest.parent().and_then(Path::file_name).and_then(|folder| folder.to_str()).expect("a folder");
+        assert!(name.ends_with(folder) || named_for_users.contains(&name), "the crate {name} is in the folder {folder}");
+        for dependency in package["dependencies"].as_array().expect("a list of dependencies") {
+            assert!(dependency["rename"].is_null(), "{name} imports {} under another name", name_of(dependency));
+        }
+    }
 }

@@ -93,7 +93,7 @@ fn each_layer_keeps_to_its_job() {
     none("files that cross a layer", &found);
 }
 
-/// `Waiter::origin` has a default, because programs of others implement the trait. With it, no share keeps the client out.
+/// The default of `Waiter::origin` is for the node's own work. With it, no share keeps the client out.
 #[test]
 fn each_front_end_tells_the_file_service_where_its_client_is() {
     let mut waiters = sources();

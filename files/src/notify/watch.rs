@@ -38,9 +38,6 @@ pub struct Watch {
     turn: Turn<()>,
 }
 
-// Programs written against commit 9c60619e may rely on `Watch` being `UnwindSafe`.
-impl std::panic::UnwindSafe for Watch {}
-
 #[derive(Debug)]
 struct State {
     /// Where the directory is.

@@ -31,12 +31,6 @@ pub enum Mutation {
     ForgetsOwnName,
 }
 
-impl Mutation {
-    /// A variant that commit 9c60619e had. A constant keeps its path, and leaves exhaustive matches as they are.
-    #[expect(non_upper_case_globals, reason = "programs name it as a variant")]
-    pub const ConfirmsFirstLockOnly: Mutation = Mutation::LocksOnlyLocally;
-}
-
 #[cfg(feature = "mutations")]
 static CHOSEN: std::sync::OnceLock<Mutation> = std::sync::OnceLock::new();
 

@@ -90,8 +90,6 @@ pub enum LostMaker {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct IntentCounts {
-    /// The rule level.
-    pub rule_level: u32,
     /// Intents that have ended with a change of names, or may have.
     pub name_changes: u64,
     /// Intents that are in doubt now.
@@ -243,7 +241,7 @@ impl State {
 
     /// See [`IntentCounts`].
     pub fn intent_counts(&self) -> IntentCounts {
-        IntentCounts { rule_level: self.rule_level(), name_changes: self.meta.name_changes, in_doubt: self.index.doubts.len() }
+        IntentCounts { name_changes: self.meta.name_changes, in_doubt: self.index.doubts.len() }
     }
 
     /// The paths at which the storage may have an open file: the one that the table knows, and those of renames that are not settled.

@@ -109,10 +109,10 @@ impl Machine {
 
     fn publish_intent_counts(&self) {
         let counts = self.state.intent_counts();
-        // The counts change with every rename, so only a doubt or a new rule level wakes a task.
+        // The counts change with every rename, so only a doubt wakes a task.
         self.intents.send_if_modified(|known| {
             let before = std::mem::replace(known, counts);
-            before.rule_level != counts.rule_level || counts.in_doubt > 0 && before != counts
+            counts.in_doubt > 0 && before != counts
         });
     }
 

@@ -22,7 +22,7 @@ pub use answer::{answer, answer_from, delegation_to, durable_to, oplock_level_to
 pub use command::{command_from, command_to, request, request_from, sequence};
 pub use delivery::{delivery, failure, free_use_to, reply_to};
 #[doc(hidden)]
-pub use early::{early_command_from, newer_action_from};
+pub use early::newer_action_from;
 pub(crate) use early::{early_command_to, failover_command_to};
 pub use field::BadField;
 pub use ids::{client_guid, file_key, file_key_to, incarnation, lease_key, node_id, server_id};

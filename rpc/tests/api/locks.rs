@@ -1,7 +1,7 @@
 //! Byte-range locks, through servers at different nodes.
 
 use crate::support::{Cluster, client, connection, file, n, open, within};
-use lease::{ByteRange, Caching, Lock, LockSequence, OpenId, Operation, RangeLock, Rejection, SessionId, Unlock};
+use lease::{ByteRange, Caching, Lock, LockSequence, Open, OpenId, Operation, RangeLock, Rejection, SessionId, Unlock};
 use rpc::proto::v1 as pb;
 use tenure_sdk::{Admin, CallError, LockFilter, Server};
 
@@ -107,4 +107,23 @@ async fn a_lock_and_its_sequence_survive_the_node_they_came_through() {
         two.lock(&lock(second, false)).await.expect("locked");
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reserved_options_of_a_client_do_not_make_locks_advisory() {
+    let cluster = Cluster::form(1).await;
+    let (server, _notices) = cluster.server(1, n(1)).await;
+    let write_beside_a_lock = async |file, with_options: fn(Open, u32) -> Open| {
+        let mut seats = Vec::new();
+        for number in [1, 2] {
+            let session = server.start_session(client(u128::from(number)), connection(number)).await.expect("a session");
+            let asked = with_options(Open { lease: None, ..open(session, file, 1, Caching::None) }, lease::OPTION_POSIX);
+            seats.push((session, server.open(asked).await.expect("opened").open));
+        }
+        server.lock(&lock(seats[0], false)).await.expect("locked");
+        server.operate(seats[1].0, seats[1].1, &Operation::Write { range: Some(ByteRange::new(100, 1)) }).await
+    };
+    assert_eq!(write_beside_a_lock(1, Open::with_options_of_client).await, Err(CallError::Rejected(Rejection::FileLockConflict)));
+    // A node's own server sets that bit on purpose.
+    assert_eq!(write_beside_a_lock(2, |open, options| Open { options, ..open }).await, Ok(()));
 }

@@ -246,3 +246,32 @@ async fn the_rest(script: &mut Script, sessions: &[u64], open: u64) {
     let no = result!(node.renew_server(pb::RenewServerRequest { header }).await, renew_server_response, Rejected);
     assert_eq!(no.reason(), pb::RejectionReason::StaleIncarnation);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lock_binds_although_a_script_passes_reserved_options_on() {
+    let cluster = Cluster::form(1).await;
+    let mut script = Script::new(&cluster).await;
+    let (mut node, header) = script.next();
+    let command = Some(pb::StartServer { ttl_ms: 60_000 });
+    result!(node.start_server(pb::StartServerRequest { header, command }).await, start_server_response, Alive);
+    let mut opens = Vec::new();
+    for client in [1_u8, 2] {
+        let command = Some(pb::StartSession { client: vec![client; 16], connection: client.into(), ..Default::default() });
+        let started = node.start_session(pb::StartSessionRequest { header: script.next().1, command }).await;
+        let session = result!(started, start_session_response, SessionStarted).session;
+        let command = Some(pb::Open { lease: None, options: 0x1f00_0000, ..open(session, client) });
+        let opened = node.open(pb::OpenRequest { header: script.next().1, command, return_when_parked: true }).await;
+        opens.push((session, result!(opened, open_response, Opened).open));
+    }
+    let range = Some(pb::ByteRange { offset: 0, length: 10 });
+
+    let (session, open) = opens[0];
+    let command = Some(pb::Lock { session, open, locks: vec![pb::RangeLock { range, exclusive: true }], ..Default::default() });
+    let locked = node.lock(pb::LockRequest { header: script.next().1, command, return_when_parked: true }).await;
+    result!(locked, lock_response, Locked);
+
+    let (session, open) = opens[1];
+    let command = Some(pb::Operate { session, open, operation: pb::Operation::Write.into(), range, ..Default::default() });
+    let written = node.operate(pb::OperateRequest { header: script.next().1, command, return_when_parked: true }).await;
+    assert_eq!(result!(written, operate_response, Rejected).reason(), pb::RejectionReason::FileLockConflict);
+}

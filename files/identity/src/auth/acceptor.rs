@@ -160,13 +160,6 @@ impl Acceptor {
         }
     }
 
-    /// Takes a [`step`](Self::step), and logs the cause if the client or its ticket is refused.
-    pub fn step_and_log(&mut self, client: &str, token: &[u8], users: &Users) -> Result<Step, AuthError> {
-        let step = self.step(token, users);
-        self.log(client, &step);
-        step
-    }
-
     fn log(&mut self, client: &str, step: &Result<Step, AuthError>) {
         if let Some(error) = self.problem.take().or_else(|| step.as_ref().err().map(AuthError::to_string)) {
             tracing::info!(client, user = self.user(), %error, "a logon failed");

@@ -217,11 +217,6 @@ impl Volume {
         self.rename_exactly(Named::Special(link), &planned, &|| true).map(drop)
     }
 
-    /// Gives a special file one more name.
-    pub fn link_special(&self, link: &Special, to: &SmbPath) -> Result<()> {
-        self.link_exactly(Named::Special(link), &self.relocation_of(link, to)?, &|| true).map(drop)
-    }
-
     fn relocation_of(&self, link: &Special, to: &SmbPath) -> Result<Relocation> {
         self.check_length(to)?;
         let to = Link { folder: self.parent_of(to, false)?.ok_or(Error::Exists)?.0.id, path: to.clone() };

@@ -9,14 +9,6 @@ use super::open::{open_from, open_to};
 use crate::proto::v1 as pb;
 use crate::proto::v1::action_request::Command as Wire;
 
-/// The command of a request about early answers.
-pub fn early_command_from(command: Option<&Wire>) -> Result<EarlyCommand, BadField> {
-    let Action::Early(command) = newer_action_from(command)? else {
-        return Err(BadField::new("command", "is not about early answers"));
-    };
-    Ok(command)
-}
-
 /// The action of any request of `action.proto`.
 #[doc(hidden)]
 pub fn newer_action_from(command: Option<&Wire>) -> Result<Action, BadField> {
