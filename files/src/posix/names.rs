@@ -71,8 +71,9 @@ impl Inode {
         self.share.inode(caller, self.id()).await
     }
 
-    /// Like [`remove_name`](Self::remove_name). With a `kind` it fails for an entry of the other
-    /// kind. Special files count as files.
+    /// Deletes a name in this folder, whichever entry has it. Of several clients that take one name,
+    /// one succeeds. With a `kind` it fails for an entry of the other kind. Special files count as
+    /// files.
     #[boxed]
     pub async fn remove_name(&self, caller: &mut Caller<'_>, name: &Name, kind: Option<Kind>) -> Result<()> {
         // A user's home is writable, but the name of that home is not the user's.

@@ -12,6 +12,7 @@ mod demo;
 mod exit_codes;
 mod machine;
 mod moving;
+mod old_data;
 mod one_machine;
 mod operations;
 mod operator;
