@@ -25,6 +25,8 @@ use crate::common::{err, run, until};
 const CATALOG_LEVEL: u32 = 11;
 /// The files' ids that clients see have changed once, after the release with this rule level.
 const LAST_LEVEL_WITH_OTHER_IDS: u32 = 6;
+/// A cluster that began at this rule level or a later one has a ServerGuid of its own.
+const OWN_GUID_LEVEL: u32 = 7;
 
 const PASSWORD: &str = "secret";
 const CAROL_UID: u32 = 1003;
@@ -247,6 +249,8 @@ fn assert_share(fixture: &Fixture, share: &str) {
     // The ACLs name alice by the SID that the old program has derived from her name.
     let mut alice = log_on(fixture, "alice", share);
     let mut bob = log_on(fixture, "bob", share);
+    // Windows drops a server whose GUID changes, so the oldest clusters keep their common one.
+    assert_eq!(alice.server_guid == *b"tenure smb front", fixture.recorded.rule_level < OWN_GUID_LEVEL);
     for file in files {
         let name = format!("{share}/{}", file.path);
         assert_eq!(bob.open(&file.path).err(), Some(NtStatus::ACCESS_DENIED), "{name}");

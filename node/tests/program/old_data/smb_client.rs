@@ -14,7 +14,7 @@ use smb_wire::wire::create::{
 };
 use smb_wire::wire::frame::{MESSAGE_LENGTH_MAX, PREFIX_LENGTH, message_length, prefix};
 use smb_wire::wire::lease_context::{LeaseContext, LeaseContextV2, LeaseFlags};
-use smb_wire::wire::negotiate::{Capabilities, Dialect, NegotiateRequest, SecurityMode};
+use smb_wire::wire::negotiate::{Capabilities, Dialect, NegotiateRequest, NegotiateResponse, SecurityMode};
 use smb_wire::wire::query_info::{QueryInfoFlags, QueryInfoRequest};
 use smb_wire::wire::read::{ReadFlags, ReadRequest, ReadResponse};
 use smb_wire::wire::session_setup::{SessionSetupFlags, SessionSetupRequest, SessionSetupResponse};
@@ -41,6 +41,7 @@ pub(super) struct SmbClient {
     message_id: u64,
     session_id: u64,
     tree_id: u32,
+    pub(super) server_guid: [u8; 16],
 }
 
 impl SmbClient {
@@ -50,7 +51,7 @@ impl SmbClient {
         let stream = TcpStream::connect(address).map_err(lost)?;
         stream.set_nodelay(true).map_err(lost)?;
         stream.set_read_timeout(Some(PATIENCE)).map_err(lost)?;
-        let mut client = SmbClient { stream, message_id: 0, session_id: 0, tree_id: 0 };
+        let mut client = SmbClient { stream, message_id: 0, session_id: 0, tree_id: 0, server_guid: [0; 16] };
 
         let negotiate = NegotiateRequest {
             security_mode: SecurityMode::SIGNING_ENABLED,
@@ -59,7 +60,8 @@ impl SmbClient {
             dialects: vec![Dialect::SMB_3_0_2],
             contexts: Vec::new(),
         };
-        client.ask(Command::Negotiate, |message| negotiate.encode(message))?;
+        let answer = client.ask(Command::Negotiate, |message| negotiate.encode(message))?;
+        client.server_guid = NegotiateResponse::decode(&answer).expect("a response").server_guid;
 
         let answer = client.set_up_session(NTLM_NEGOTIATE)?;
         let challenge = SessionSetupResponse::decode(&answer).expect("a challenge").security_buffer;
