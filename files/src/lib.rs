@@ -11,7 +11,7 @@
 //! | read, write, rename, lock, list and close | [`Open`] |
 //! | reach files by their ids, with the rules of POSIX | [`posix`] |
 //!
-//! The rules are those of MS-FSA. Programs use the crate `smb`; this one is no stable API.
+//! The rules are those of MS-FSA.
 
 mod audit;
 pub mod budget;

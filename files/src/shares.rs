@@ -219,7 +219,8 @@ impl Shares {
             service,
         });
         Box::pin(async move {
-            // Below that level an older node may serve the folders, and it cannot read what this one writes.
+            // Until the cluster reaches the serving level, an older node may serve these folders. It
+            // could not read what this node writes there.
             near.await_serving_level().await;
             let signals = self.signals.follow(&near, &others);
             let (members, sweep) = (members::follow(self, &near, &others), self.fencing.unstored.sweep(&self.fencing.calls));

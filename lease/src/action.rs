@@ -40,7 +40,8 @@ pub struct ActionEntry {
 }
 
 impl Action {
-    /// The rule level that brought it. A node that does not know that level cannot read a log that has it.
+    /// The rule level that brought it. A node that does not know that level cannot read a log that
+    /// has it.
     pub fn rule_level(&self) -> u32 {
         match self {
             Action::Command(command) => command.rule_level(),

@@ -55,8 +55,8 @@ pub const OPTION_BEHIND_LINK: u32 = 1 << 25;
 /// Like [`OPTION_BEHIND_LINK`], for a link that is the last name of the path.
 #[doc(hidden)]
 pub const OPTION_NAMED_BY_LINK: u32 = 1 << 24;
-/// The bits that only a node's own file service sets. A node clears them in the opens of external
-/// servers.
+/// The bits that only a node's own file service sets. A node clears them in each open that does not
+/// come on `AttachWithActions`. On that stream, [`Open::with_options_of_client`] has cleared them.
 #[doc(hidden)]
 pub const INTERNAL_OPTIONS: u32 =
     OPTION_POSIX | OPTION_MAY_BE_ABANDONED | OPTION_MAY_BE_REPEATED | OPTION_BEHIND_LINK | OPTION_NAMED_BY_LINK;

@@ -156,7 +156,7 @@ impl Coordinator {
         self.inner.router.propose(from, requests)
     }
 
-    /// The counts of intents as this node has applied them. The receiver always has the newest, and wakes only for doubts and for a new rule level.
+    /// The counts of intents as this node has applied them. The receiver always has the newest, and wakes only for doubts.
     #[doc(hidden)]
     pub fn intent_counts(&self) -> BoxFuture<'_, Result<watch::Receiver<IntentCounts>, Unavailable>> {
         self.inner.machine.with(|machine| machine.intents.subscribe()).boxed()

@@ -20,7 +20,7 @@ use crate::types::{Member, NodeId};
 
 /// How often the leader asks the others while the rules could be newer.
 const ASK_EVERY: Duration = Duration::from_secs(5);
-/// How often it asks while no client is served until the level rises.
+/// How often it asks below the serving level, where clients wait for the answer.
 const ASK_EVERY_WHILE_CLIENTS_WAIT: Duration = Duration::from_millis(250);
 /// How long one of them may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);

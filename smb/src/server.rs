@@ -241,7 +241,11 @@ async fn live(
     stop: CancellationToken,
     tasks: TaskTracker,
 ) {
-    stop.run_until_cancelled(near.await_serving_level()).await;
+    let quiet_wait = tokio::time::timeout(QUIET_FOR, near.await_serving_level());
+    if let Some(Err(_elapsed)) = stop.run_until_cancelled(quiet_wait).await {
+        tracing::warn!("no client is served until the cluster follows rule level {}; tenure status says why", lease::SERVING_SINCE);
+        stop.run_until_cancelled(near.await_serving_level()).await;
+    }
     // Under Samba's tests the server never pauses, so that folders keep moving between the nodes.
     let pause = if config.test_runner.is_some() { Duration::ZERO } else { CONTENDED_PAUSE };
     let mut trying_since = Instant::now();

@@ -42,7 +42,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} runs and is not ready."
-          description: Its /readyz says why. It may be draining, be behind, know no leader, or wait to be added to the cluster.
+          description: Its /readyz says why. It may be draining, be behind, know no leader, wait for the rule level, or wait to be added to the cluster.
       - alert: TenureLeaderChanges
         expr: max by (namespace, job) (increase(tenure_leader_changes_total[15m])) > 5
         labels: {severity: warning}

@@ -1,6 +1,4 @@
 //! Who a client is: logons with NTLM and Kerberos, the file of users, the domain, and SIDs.
-//!
-//! Programs use this crate through `identity::auth` and `identity::domain`, whose paths are stable.
 
 #![expect(missing_docs, reason = "only Tenure uses this crate, so a name that says it all needs no comment")]
 

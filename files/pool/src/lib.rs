@@ -2,8 +2,6 @@
 //!
 //! A client must not notice the loss of its connection before the next node answers for the address. Its first SYN would be lost or refused, and it would
 //! wait one to three seconds for the next. So the old node closes nothing, and the new node resets the connection.
-//!
-//! Programs use this crate through `smb::pool`, whose paths are stable.
 
 mod address;
 mod announce;

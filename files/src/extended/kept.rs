@@ -1,7 +1,7 @@
 //! Extended attributes as they are kept with a file.
 //!
-//! They are FileFullEaInformation with names in capitals: nodes of older versions serve the same files, know no other names, and find an attribute by
-//! just these bytes. Which letters a client has written small stands behind each attribute, where such a node does not look.
+//! They are FileFullEaInformation with names in capitals, which is all that the first releases
+//! stored. Which letters a client has written small stands behind each attribute.
 
 use storage::EA_BYTES_MAX;
 

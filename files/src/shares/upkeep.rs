@@ -65,8 +65,8 @@ impl Shares {
         let mut reviewed = tokio::time::Instant::now();
         loop {
             let share = slot.await_working().await;
-            let enforces = self.service().is_some();
-            let now = (Arc::downgrade(&share), enforces.then(|| share.config().size));
+            let has_service = self.service().is_some();
+            let now = (Arc::downgrade(&share), has_service.then(|| share.config().size));
             let is_new = !Weak::ptr_eq(&last.0, &now.0) || last.1 != now.1;
             if is_new || self.is_check_due(&share.volume, reviewed) {
                 Box::pin(self.review_share(&share, is_new)).await;

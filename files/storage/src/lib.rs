@@ -17,8 +17,6 @@
 //! `cache` spares most of that while no other node changes a file or folder.
 //!
 //! Linux only: `statx`, `renameat2` and `/proc/self/fd` are its own.
-//!
-//! Programs use this crate through `smb::files`, whose paths are stable.
 
 mod cache;
 mod cluster;

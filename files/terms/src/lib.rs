@@ -1,7 +1,7 @@
 //! The terms of Windows' file systems (MS-FSA, MS-FSCC, MS-ERREF): rights, options, outcomes and kinds of change, with their bytes.
 //!
 //! The file service follows these specifications for every protocol, and SMB sends the terms as
-//! they are. So both build on this crate. Programs use it through `smb_wire::wire`, whose paths are stable.
+//! they are. So both build on this crate.
 
 pub mod access;
 pub mod bytes;

@@ -50,7 +50,7 @@ impl Player {
     /// An empty table that follows the rules of this level.
     pub(crate) fn under(rules: u32) -> Player {
         let mut world = World::default();
-        // The mirror takes most of the time, so only the level that users run and the first have it.
+        // The mirror takes most of the time, so only today's level and the first have it.
         if rules == RULE_LEVEL || rules == 1 {
             world.start_mirror();
         }

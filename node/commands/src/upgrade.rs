@@ -65,7 +65,8 @@ fn member(member: &MemberReport) -> Vec<Finding> {
     let mut say = |verdict, check, found| findings.push(Finding::new(verdict, &member.node, check, found));
     if let Some(why) = member.serving.as_ref().filter(|serving| *serving != "ready") {
         // A voter that answers us may be one that the leader does not reach.
-        // One that waits for the rule level needs the upgrade of the others to go on.
+        // A node that waits for the rule level serves only after the others are upgraded, so it
+        // must not block their upgrade.
         let spared = member.is_drained() || member.role == "learner" || *why == rpc::Ready::AwaitsRuleLevel.to_string();
         say(if spared { Verdict::Warning } else { Verdict::Bad }, "serves", why.clone());
     }

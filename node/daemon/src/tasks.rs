@@ -58,6 +58,7 @@ impl CatalogNode {
             Task::ListUsage(request) => self.own_usage(&request).await?.map(Done::Usage),
             Task::ListSnapshots(request) => self.list_own_snapshots(&request.share).await?.map(Done::Snapshots),
             Task::DeleteSnapshot(request) => self.delete_own_snapshot(&request).await?.map(Done::Deleted),
+            // Only nodes of commit b4a1d849 send this task, so the next release can drop it.
             Task::ListOpens(request) => Some(Done::Opens(self.own_open_files(&Search::new(request, "")).await?)),
             Task::Drain(request) => {
                 // One node may drain another only for an administrator in a browser.

@@ -24,7 +24,6 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::ValueEnum as _;
-use futures::future::OptionFuture;
 use lease::{ServerId, VolumeId};
 use rand::RngExt as _;
 use rpc::{Dialer, Tls};
@@ -252,11 +251,9 @@ async fn own(chaos: &Chaos, timeline: &Timeline, enough: &CancellationToken) -> 
             let _calm = calm.drop_guard_ref();
             recovered(&testbed, trouble.make(until, enough).await).await
         };
-        // A cluster with a node of another build may be below the rule level of the catalog.
-        let changes = OptionFuture::from(chaos.other_build.is_none().then(|| catalog::churn(&cluster, &calm)));
-        let (whole, changes) = tokio::join!(faults, changes);
-        let changes = changes.transpose().map_err(Failure::Refused);
-        if let Ok(Some(made)) = changes {
+        let (whole, changes) = tokio::join!(faults, catalog::churn(&cluster, &calm));
+        let changes = changes.map_err(Failure::Refused);
+        if let Ok(made) = changes {
             timeline.tell(format!(
                 "The catalog has taken {} meanwhile, and has lost none.",
                 tenure_common::output::count(made, "change")

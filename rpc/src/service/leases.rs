@@ -87,7 +87,8 @@ fn checked(header: Option<&pb::RequestHeader>, mut command: Wire) -> Result<(Lea
     Ok((request, convert::command_from(Some(&command))?))
 }
 
-/// Prepares a message that has come on another stream than that of the nodes' own servers.
+/// Clears the internal options in a message of `Attach` or `AttachWithIntents`. A node's own file
+/// service sends its opens on neither of these streams.
 pub(super) fn of_external_server(mut message: pb::AttachRequest) -> pb::AttachRequest {
     for command in message.requests.iter_mut().filter_map(|request| request.command.as_mut()) {
         clear_internal_options(command);
@@ -95,7 +96,8 @@ pub(super) fn of_external_server(mut message: pb::AttachRequest) -> pb::AttachRe
     message
 }
 
-/// An external server has no use for these bits of an open, so its client has set them.
+/// Only a node's own file service may set these bits. In an external server's open they come from
+/// its client.
 fn clear_internal_options(command: &mut Wire) {
     if let Wire::Open(open) = command {
         open.options &= !lease::INTERNAL_OPTIONS;

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use lease::ServerId;
 use rpc::proto::v1 as pb;
-use rpc::proto::v1::lease_service_server::{LeaseService, LeaseServiceServer};
+use rpc::proto::v1::action_service_server::{ActionService, ActionServiceServer};
 use tenure_sdk::{Fence, Server, ServerOptions};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
@@ -26,7 +26,7 @@ impl Forgetful {
     async fn start() -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("bound").to_string();
-        let service = LeaseServiceServer::new(Forgetful);
+        let service = ActionServiceServer::new(Forgetful);
         tokio::spawn(
             tonic::transport::Server::builder().add_service(service).serve_with_incoming(TcpListenerStream::new(listener)),
         );
@@ -34,19 +34,23 @@ impl Forgetful {
     }
 }
 
-async fn converse(mut inbound: Streaming<pb::AttachRequest>, outbound: mpsc::Sender<Result<pb::AttachResponse, Status>>) {
+async fn converse(
+    mut inbound: Streaming<pb::AttachWithActionsRequest>,
+    outbound: mpsc::Sender<Result<pb::AttachWithActionsResponse, Status>>,
+) {
     let attached = pb::Attached { node: 1, applied_index: 0 };
     let mut response = pb::AttachResponse { attached: Some(attached), ..pb::AttachResponse::default() };
     let mut chatter = tokio::time::interval(Duration::from_millis(50));
     let mut lost = None;
     loop {
-        if outbound.send(Ok(std::mem::take(&mut response))).await.is_err() {
+        let message = Some(std::mem::take(&mut response));
+        if outbound.send(Ok(pb::AttachWithActionsResponse { message })).await.is_err() {
             return;
         }
         tokio::select! {
             message = inbound.message() => {
                 let Ok(Some(message)) = message else { return };
-                for request in message.requests {
+                for request in message.message.unwrap_or_default().requests {
                     let renews = matches!(request.command, Some(pb::request::Command::RenewServer(_)));
                     if renews && *lost.get_or_insert(request.sequence) == request.sequence {
                         continue;
@@ -65,54 +69,18 @@ fn alive(sequence: u64) -> pb::Delivery {
     pb::Delivery { index: 1, what: Some(pb::delivery::What::Reply(reply)) }
 }
 
-/// The service with the stream, and without the unary calls, which the SDK does not use.
-macro_rules! serve_streams_only {
-    ($($method:ident $request:ident $response:ident),* $(,)?) => {
-        #[tonic::async_trait]
-        impl LeaseService for Forgetful {
-            type AttachStream = ReceiverStream<Result<pb::AttachResponse, Status>>;
+#[tonic::async_trait]
+impl ActionService for Forgetful {
+    type AttachWithActionsStream = ReceiverStream<Result<pb::AttachWithActionsResponse, Status>>;
 
-            async fn attach(&self, request: Request<Streaming<pb::AttachRequest>>) -> Result<Response<Self::AttachStream>, Status> {
-                let (outbound, responses) = mpsc::channel(8);
-                tokio::spawn(converse(request.into_inner(), outbound));
-                Ok(Response::new(ReceiverStream::new(responses)))
-            }
-
-            $(async fn $method(&self, _: Request<pb::$request>) -> Result<Response<pb::$response>, Status> {
-                Err(Status::unimplemented("not used here"))
-            })*
-        }
-    };
-}
-
-serve_streams_only! {
-    start_server StartServerRequest StartServerResponse,
-    renew_server RenewServerRequest RenewServerResponse,
-    stop_server StopServerRequest StopServerResponse,
-    start_session StartSessionRequest StartSessionResponse,
-    end_session EndSessionRequest EndSessionResponse,
-    disconnect DisconnectRequest DisconnectResponse,
-    open OpenRequest OpenResponse,
-    close CloseRequest CloseResponse,
-    operate OperateRequest OperateResponse,
-    lock LockRequest LockResponse,
-    unlock UnlockRequest UnlockResponse,
-    acknowledge AcknowledgeRequest AcknowledgeResponse,
-    acknowledge_oplock AcknowledgeOplockRequest AcknowledgeOplockResponse,
-    release ReleaseRequest ReleaseResponse,
-    cancel CancelRequest CancelResponse,
-    report_undeliverable ReportUndeliverableRequest ReportUndeliverableResponse,
-    reconnect ReconnectRequest ReconnectResponse,
-    make_resilient MakeResilientRequest MakeResilientResponse,
-    report_deleted ReportDeletedRequest ReportDeletedResponse,
-    return_delegation ReturnDelegationRequest ReturnDelegationResponse,
-    foreign_access ForeignAccessRequest ForeignAccessResponse,
-    nfs_lock NfsLockRequest NfsLockResponse,
-    nfs_unlock NfsUnlockRequest NfsUnlockResponse,
-    release_nfs_client ReleaseNfsClientRequest ReleaseNfsClientResponse,
-    declare_grace DeclareGraceRequest DeclareGraceResponse,
-    end_grace EndGraceRequest EndGraceResponse,
-    outstanding OutstandingRequest OutstandingResponse,
+    async fn attach_with_actions(
+        &self,
+        request: Request<Streaming<pb::AttachWithActionsRequest>>,
+    ) -> Result<Response<Self::AttachWithActionsStream>, Status> {
+        let (outbound, responses) = mpsc::channel(8);
+        tokio::spawn(converse(request.into_inner(), outbound));
+        Ok(Response::new(ReceiverStream::new(responses)))
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -100,7 +100,7 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
     context.borrowed.extend(loan.as_ref().and_then(|loan| loan.open.clone()));
     let created = match again {
         Some(again) => reconnect::answer(context, share, &request, again).await?,
-        None if context.has_request_keys() && Box::pin(repeats::was_done_before(context, share, &request)).await? => {
+        None if context.client_repeats_requests() && Box::pin(repeats::was_done_before(context, share, &request)).await? => {
             return Err(Refused::DoneBefore);
         }
         None => open::open(context, share, &request).await?,
@@ -132,12 +132,12 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         tree.saving.note_made(&created.open.path());
     }
     if created.action == CreateAction::Created
-        && context.has_request_keys()
+        && context.client_repeats_requests()
         && let Some(voiding) = created.open.voiding_of_mark(&context.life.service)
     {
         context.after_delivery(CancellationToken::new(), voiding);
     }
-    if created.action == CreateAction::Created && context.has_request_keys() && context.is_of_returned_client() {
+    if created.action == CreateAction::Created && context.client_repeats_requests() && context.is_of_returned_client() {
         Box::pin(repeats::note_created(context, share, &request)).await;
     }
     let extension = match query {

@@ -36,8 +36,8 @@ pub(super) struct Records {
 }
 
 impl Context {
-    /// True if the client's changes of names get keys.
-    pub(crate) fn has_request_keys(&self) -> bool {
+    /// True if the client repeats its requests after a failover, so its changes of names get keys.
+    pub(crate) fn client_repeats_requests(&self) -> bool {
         self.repeating_client().is_some()
     }
 

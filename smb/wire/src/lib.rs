@@ -1,6 +1,4 @@
 //! The messages of SMB 2 and 3, their signing and encryption, and the validation of what a client sends. This crate does no I/O.
-//!
-//! Programs use it through the crate `smb`, whose paths are stable.
 
 #![expect(missing_docs, reason = "only Tenure uses this crate, so a name that says it all needs no comment")]
 

@@ -184,7 +184,7 @@ impl Open {
     }
 }
 
-/// Replaces a mark by one of no client.
+/// Replaces a mark by one of no client, so that no request takes the entry for its own.
 fn overwrite_mark(entry: &Handle) -> storage::Result<()> {
     entry.set_extra(Extra::Maker, &[u8::MAX; 16])
 }

@@ -153,11 +153,3 @@ fn the_stored_form_of_a_bundle() {
     store(&bundle[..20]);
     assert_eq!(metadata(&share.a, "f").1, [0], "a damaged bundle must not read as a file without an ACL");
 }
-
-#[test]
-fn extended_attributes_stay_with_the_file_while_older_nodes_serve_it() {
-    let (_share, file) = with_bundle();
-    file.set_extra(Extra::ExtendedAttributes, b"small").expect("set");
-    assert_eq!(error(file.set_extra(Extra::ExtendedAttributes, &[1; 4000])), Some(Error::AttributesTooLarge));
-    assert_eq!(file.extra(Extra::ExtendedAttributes).expect("read"), b"small");
-}

@@ -62,7 +62,7 @@ impl TrafficReport {
     }
 }
 
-/// The traffic of a node's sessions up to the one with the id `last`. A node of an older version has none, and its sessions are listed all the same.
+/// The traffic of a node's sessions up to the one with the id `last`. If the node does not answer, its sessions are listed without it.
 pub(super) async fn of_node(cluster: &Admin, address: &str, last: u64) -> BTreeMap<u64, TrafficReport> {
     let (mut reports, mut after) = (BTreeMap::new(), 0);
     while after < last {

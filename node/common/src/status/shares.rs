@@ -57,7 +57,7 @@ impl ClusterShare {
         for own in answers.shares.values().flat_map(|node| &node.shares) {
             let Some(share) = all.get_mut(&case::fold(&own.name)) else { continue };
             share.connections += own.connections;
-            // The least free space counts, because a node of an older version ignores the quota.
+            // The nodes measure at different moments, and the least free space is the safe one to show.
             if let Some(space) =
                 own.space.filter(|space| space.size_bytes > 0 && share.free_bytes.is_none_or(|free| space.free_bytes < free))
             {

@@ -18,7 +18,8 @@ use super::operation::OperateRecord;
 use super::settings::SettingsRecord;
 use crate::codec::CodecError;
 
-/// A command, as it is written. The numbers of the fields are part of [`EntryRecord`](super::record::EntryRecord).
+/// A command, as it is written. The numbers of the fields are part of
+/// [`EntryRecord`](super::record::EntryRecord).
 #[derive(Clone, PartialEq, prost::Oneof)]
 pub enum CommandRecord {
     /// Time passed.

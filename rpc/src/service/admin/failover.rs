@@ -56,7 +56,7 @@ pub(super) async fn note_death(coordinator: &Coordinator, events: &Events, reque
     }
     let (server, incarnation) = (convert::server_id(request.server)?, convert::incarnation(request.incarnation)?);
     let removed = convert::ip_addresses("removed", &request.removed)?;
-    // An older member may not be able to read the command. The server's life then runs out.
+    // An older member may not know `ServerDied`. Without the report, the dead server times out.
     require_serving_level(coordinator)?;
     let request = Request {
         id: RequestId { server, incarnation, sequence: DEATH },

@@ -191,7 +191,7 @@ async fn make_special(
     wanted: Wanted,
     file: SpecialFile,
 ) -> Result<files::Result<Created>, NtStatus> {
-    let is_repeat = context.has_request_keys() && context.begin_special(share, &wanted.path, &file).await?;
+    let is_repeat = context.client_repeats_requests() && context.begin_special(share, &wanted.path, &file).await?;
     let caller = &mut context.caller()?;
     if is_repeat && let Some(made) = share.open_special_as_repeat(caller, wanted.clone(), file.clone()).await.transpose() {
         return Ok(made);

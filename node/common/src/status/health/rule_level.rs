@@ -12,8 +12,12 @@ use crate::output::some_of;
 use crate::status::ClusterReport;
 use crate::status::survey::leader;
 
+/// True for a node of this version that has caught up with a cluster below the serving level.
 pub(super) fn awaits_rule_level(status: &pb::StatusResponse) -> bool {
-    status.serving == Ready::AwaitsRuleLevel.to_string()
+    // A drained node reports only its drain.
+    let is_drained = status.serving == Ready::Drained.to_string();
+    let is_below = status.rule_level < SERVING_SINCE && status.rule_level_max >= SERVING_SINCE;
+    status.serving == Ready::AwaitsRuleLevel.to_string() || is_drained && is_below
 }
 
 /// One finding for each member that holds the level back, if any node waits for it.
