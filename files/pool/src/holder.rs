@@ -52,9 +52,13 @@ struct Holder<'a> {
 /// Holds addresses in one life of the server after the other.
 pub(crate) async fn hold(pool: &Arc<Pool>, near: &NearTable, listeners: &Listeners) {
     let mut lives = listeners.service.clone();
+    let report_for_all = |problem: &str| {
+        pool.problems.send_replace(pool.addresses().iter().map(|address| (address.ip, problem.to_owned())).collect());
+    };
+    report_for_all("it waits for a leader, or for the rule level");
+    near.await_serving_level().await;
     loop {
-        let lifeless = |address: &PoolAddress| (address.ip, "its SMB server has no contact with the cluster".to_owned());
-        pool.problems.send_replace(pool.addresses().iter().map(lifeless).collect());
+        report_for_all("its SMB server has no contact with the cluster");
         let last = pool.holdings.borrow().life;
         let next = lives.wait_for(|service| service.as_ref().is_some_and(|service| Some(service.incarnation()) != last));
         let Some(service) = next.await.ok().and_then(|service| service.clone()) else { return };

@@ -41,6 +41,7 @@ pub(crate) async fn run(asked: &StatusArgs) -> Result<(), Failure> {
     let report = survey.report;
     match asked.expect_voters {
         _ if report.survives_failures.is_none() => Err(Failure::Unavailable(report.summary)),
+        _ if report.awaits_rule_level() => Err(Failure::Refused("no node serves clients until the rule level rises".to_owned())),
         Some(wanted) if report.voters_up() < wanted => {
             Err(Failure::Refused(format!("{} voters are up, but {wanted} are expected", report.voters_up())))
         }

@@ -172,6 +172,12 @@ pub(crate) fn survives(voters: usize, up: usize) -> Option<u64> {
 }
 
 impl ClusterReport {
+    /// True if nodes wait for the rule level, and no older node serves in their place.
+    pub fn awaits_rule_level(&self) -> bool {
+        let has_state = |state: Ready| self.members.iter().any(|member| member.serving == Some(state.to_string()));
+        has_state(Ready::AwaitsRuleLevel) && !has_state(Ready::Yes)
+    }
+
     /// True if a majority follows a leader, and no finding makes the cluster degraded.
     pub fn is_healthy(&self) -> bool {
         self.survives_failures.is_some() && self.health.troubles().is_empty()

@@ -43,11 +43,10 @@ fn a_new_cluster_with_a_silent_member_serves_once_that_member_is_removed() {
         until("the cause of the wait", || {
             let report = nodes.operate(&[command]);
             let words = out(&report).split_whitespace().collect::<Vec<_>>().join(" ");
-            words.contains(cause).then_some(())
+            (words.contains(cause) && report.status.code() == Some(1)).then_some(())
         });
     }
     assert!(!is_served());
-    assert_eq!(nodes.operate(&["doctor"]).status.code(), Some(1));
     assert!(!nodes.folder.path().join("share/.tenure").exists(), "a node that waits has written into its share");
 
     nodes.kill(3);

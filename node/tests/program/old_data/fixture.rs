@@ -17,7 +17,7 @@ use crate::common::{Nodes, err, out, run, tenure, until};
 /// number and time of birth, which no archive keeps.
 pub(super) const STORED_IDS_LEVEL: u32 = 4;
 /// The recorded certificates last for 3,640 days. No release issues one for over ten years.
-const CERTIFICATES_USED_FOR: Duration = Duration::from_hours(3_600 * 24);
+const CERTIFICATES_USED_FOR: Duration = Duration::from_secs(3_600 * 24 * 60 * 60);
 
 /// What the clients of the old program have stored and held.
 #[derive(Deserialize)]
@@ -107,7 +107,7 @@ impl Fixture {
         let recorded = fs::read(nodes.folder.path().join("recorded.json")).expect("the archive has it");
         let recorded = serde_json::from_slice(&recorded).expect("the recorder has written it");
         let addresses = free_addresses(3).expect("free ports");
-        nodes.cluster = "nas".to_owned();
+        "nas".clone_into(&mut nodes.cluster);
         nodes.addresses.insert(1, addresses[0].to_string());
         let mut fixture = Fixture { nodes, recorded, smb_address: addresses[1].to_string(), nfs_address: addresses[2].to_string() };
         fixture.configure(Some(&fixture.path("tls")));
