@@ -190,7 +190,7 @@ def check_secrets_stay_secret() -> None:
             assert text and SECRET not in text, text[:200]
         run(cluster.program, "cert", "issue", "--authority", cluster.own / "ca", "--out", cluster.own / "admin", "viewer")
         cluster.refused("only the role admin", "export", "--secrets")
-        cluster.refused("may not call ChangeCatalog", "group", "add", "staff")
+        cluster.refused("may not call ChangeWithPlan", "group", "add", "staff")
 
 
 def check_a_cluster_in_plain_text_takes_no_secrets() -> None:
