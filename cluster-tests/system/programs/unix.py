@@ -85,6 +85,16 @@ def open_files_are_deleted_and_replaced(site: Site) -> None:
     equal(site.run("exec 3<gone; rm gone; echo third >gone; read -r old <&3; echo $old; cat gone").split(), ["again", "third"])
 
 
+def a_refused_save_keeps_the_old_text(site: Site) -> None:
+    site.run("echo old >notes")
+    for point in (site.two, site.one):
+        reader = site.linux.call(os.open, point / "notes", os.O_RDONLY)
+        has(site.run("! sed -i s/old/new/ notes 2>&1"), "Device or resource busy")
+        site.linux.call(os.close, reader)
+        equal(site.run("cat notes $two/notes").split(), ["old", "old"])
+    equal(site.run("sed -i s/old/new/ notes; cat $two/notes"), "new")
+
+
 def a_writer_sees_that_its_file_has_lost_its_name(site: Site) -> None:
     for change in ("echo new >next; mv next log", "rm log; echo new >log", "mv log log.1; echo new >log"):
         held = site.linux.call(os.open, site.two / "log", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
@@ -120,6 +130,7 @@ def on_a_share(cluster: Cluster, linux: Linux, permissions: str, options: str) -
     steps += [trees_with_links_are_copied_whole, mail_is_read_while_it_arrives] * (name in ("windows", "unix-posix"))
     steps += [modes_and_names_are_exact, open_files_are_deleted_and_replaced, locks_are_advisory] * (options == POSIX)
     steps += [a_writer_sees_that_its_file_has_lost_its_name] * (options == POSIX)
+    steps += [a_refused_save_keeps_the_old_text] * (options == PLAIN)
     each(*(partial(step, site.below(step.__name__)) for step in steps))
 
 
