@@ -1,4 +1,4 @@
-//! What a node needs to judge a change of names that an SMB client repeats (docs/repeats.md).
+//! Helps a node to recognise a change of names that an SMB client repeats (docs/repeats.md).
 //!
 //! The log never has a change that a node has answered early. So each node remembers the paths that
 //! its own clients have removed.

@@ -33,7 +33,7 @@ pub struct ActionEntry {
     /// When the leader stamped it. Entries of two proposers may be out of order, so the table takes
     /// the maximum.
     pub at: LogTime,
-    /// Who asked, so that a repeat is recognised. The cluster's own entries have nobody.
+    /// The request, by which the table recognises a repeat. None in the cluster's own entries.
     pub request: Option<Request>,
     /// The action that it asks for.
     pub action: Action,

@@ -120,7 +120,7 @@ impl State {
         self.contain_violations(effects)
     }
 
-    /// The same as [`apply_action`](State::apply_action) without a look at the invariants.
+    /// Applies an entry like [`apply_action`](State::apply_action), but checks no invariants.
     pub(crate) fn apply_unchecked(&mut self, ActionEntry { at, request, action }: &ActionEntry) -> Vec<Effect> {
         let mut step = Step::at(self, *at);
         match (request, action) {

@@ -107,7 +107,7 @@ pub enum Mutation {
     NeverExpires,
     /// A server uses a promise long after its last contact with the cluster.
     HoldsWithoutContact,
-    /// A server takes a new promise for the renewal of one that has expired.
+    /// A server treats a new promise as a renewal, although the old one had expired.
     BridgesGaps,
     /// A server keeps its promises when it may have missed a recall.
     SurvivesReattach,

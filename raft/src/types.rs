@@ -51,7 +51,7 @@ pub struct Member {
     pub address: String,
 }
 
-/// What one Raft log entry carries: a batch of [`lease::ActionEntry`], encoded once by the leader
+/// The payload of a Raft log entry: a batch of [`lease::ActionEntry`], encoded once by the leader
 /// and then passed on as it is, to the disk, to the peers and to `apply`.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Batch(pub Bytes);

@@ -97,7 +97,8 @@ impl Open {
             }
             let is_linux = caller.waiter.repeating_client().is_some() && !caller.waiter.is_mac();
             if is_linux && is_denied && planned.as_ref().is_some_and(|planned| planned.replaces.is_some()) {
-                // The target is open. Linux would delete it, and the rename would still fail, since the name stays until the last close.
+                // The target is open. Linux would delete it, and the rename would still fail,
+                // since the name stays until the last close.
                 return Err(Error::Rejected(Rejection::SharingViolation));
             }
             if let Some(result) = retry.finish(planned, result).await {

@@ -1,4 +1,5 @@
-//! Follows the table's intents: whether names have changed, and which intents a lost node has left in doubt.
+//! Follows the table's intents: whether names have changed, and which intents a lost node has left
+//! in doubt.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -64,7 +65,7 @@ impl Service {
         attached != Some(self.near.node()) || self.names_mark().0 != before
     }
 
-    /// Takes FILE_DELETE_ON_CLOSE back from an open that its client will not get.
+    /// Clears FILE_DELETE_ON_CLOSE on an open that the client will not get, so the file stays.
     pub(crate) async fn keep_at_close(&self, session: SessionId, open: OpenId) -> Result<()> {
         self.table.begin_intent_command(&IntentCommand::KeepAtClose { session, open })?.finish().await?;
         Ok(())

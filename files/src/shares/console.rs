@@ -34,7 +34,7 @@ impl Shares {
         self.console.get_or_init(|| console);
     }
 
-    /// What administrators reach through Computer Management, once the node has set it.
+    /// The service behind Windows' Computer Management. None until the node has set it.
     pub fn console(&self) -> Option<&dyn Console> {
         self.console.get().map(|console| &**console)
     }

@@ -9,7 +9,7 @@ use rpc::proto::v1 as pb;
 
 use super::Shares;
 
-/// The removals in one generation. Both generations together take under 1 MiB.
+/// The most removed names that one generation holds. Both generations together take under 1 MiB.
 const GENERATION_MAX: usize = 28_000;
 /// A node that takes longer counts as lost.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);

@@ -25,7 +25,7 @@ impl Step<'_> {
         Ok(Outcome::Closed { delete: self.close_open(&file, open, Some(id.server)) })
     }
 
-    /// Takes FILE_DELETE_ON_CLOSE back from an open.
+    /// Clears FILE_DELETE_ON_CLOSE on an open.
     pub(super) fn keep_at_close(&mut self, id: RequestId, session: SessionId, open: OpenId) -> Answer {
         let file = self.file_of(id, session, open)?;
         // The flag has brought free use for writing, which the server gives up with this request.

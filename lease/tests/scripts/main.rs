@@ -76,7 +76,8 @@ fn every_script_goes_as_it_says() {
         };
         scripts.iter().filter_map(failure).collect()
     };
-    // Today's level can rewrite the scripts, so it runs before the others read them.
+    // With UPDATE_GOLDENFILES, the run at the newest level rewrites the scripts. So it has to end
+    // before the runs at older levels read them.
     let mut failed = failures_under(RULE_LEVEL);
     std::thread::scope(|scope| {
         let is_chosen = |level: &u32| RELEASED_LEVELS.contains(level) || std::env::var_os("ALL_RULE_LEVELS").is_some();

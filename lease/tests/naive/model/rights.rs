@@ -43,7 +43,7 @@ impl Rights {
         self.0 & READ != 0
     }
 
-    /// Whether the file can be deleted with it.
+    /// True if these rights include DELETE.
     pub(crate) const fn deletes(self) -> bool {
         self.0 & DELETE != 0
     }

@@ -13,7 +13,8 @@ fn whole(stream: &FileKey) -> FileKey {
     directory(stream, stream.file)
 }
 
-/// Whether the first open wants to delete the file of which the second keeps a named stream.
+/// True if `deleter` asks to delete a file, and `keeper` has one of its named streams open without
+/// sharing deletion.
 fn deletes_under(deleter: (&FileKey, Rights, Share), keeper: (&FileKey, Rights, Share)) -> bool {
     let (file, wants, _) = deleter;
     let (stream, rights, share) = keeper;
@@ -27,13 +28,13 @@ impl Model {
         self.level >= 12
     }
 
-    /// Whether the open of a named stream keeps this file.
+    /// True if a named stream of this file is open, which delays the file's deletion.
     pub(super) fn is_kept_by_stream(&self, file: &FileKey) -> bool {
         let is_of_stream = |handle: &Handle| handle.file.stream.is_some() && whole(&handle.file) == *file;
         self.streams_share_deletion() && self.handles.iter().any(is_of_stream)
     }
 
-    /// What the other streams of its file make of an open. None if they let it go on.
+    /// Checks an open against the opens of the file's other streams. None if there is no conflict.
     pub(super) fn meet_other_streams(&mut self, open: &Open) -> Option<Verdict> {
         if !self.streams_share_deletion() {
             return None;
@@ -61,7 +62,7 @@ impl Model {
         for other in &self.handles {
             let theirs = (&other.file, other.rights, other.share);
             if deletes_under(mine, theirs) || deletes_under(theirs, mine) {
-                // Only a lease is asked. That batch is not is a known gap (docs/conformance.md).
+                // The table breaks a lease here, but no batch oplock (docs/conformance.md).
                 let demand = self.ask_to_go(other).filter(|demand| matches!(demand, Demand::Lease { .. }));
                 demands.push(demand.ok_or(Rejection::SharingViolation)?);
                 behind.get_or_insert_with(|| other.file.clone());

@@ -147,7 +147,7 @@ pub(super) fn judge(report: &ClusterReport, answers: &Answers, now: u64) -> Heal
     findings.extend(cluster::check_cluster(report));
     for (id, status) in &answers.statuses {
         findings.extend(node::check_node(status, now));
-        // A node that waits has not looked at its shares.
+        // A node checks its shares only once the rule level lets it serve.
         if !rule_level::awaits_rule_level(status) {
             findings.extend(shares::of_node(status, answers.shares.get(id)));
         }

@@ -19,7 +19,7 @@ pub(super) const STORED_IDS_LEVEL: u32 = 4;
 /// The recorded certificates last for 3,640 days. No release issues one for over ten years.
 const CERTIFICATES_USED_FOR: Duration = Duration::from_secs(3_600 * 24 * 60 * 60);
 
-/// What the clients of the old program have stored and held.
+/// The data and the handles that clients had on the old program.
 #[derive(Deserialize)]
 pub(super) struct Recorded {
     pub(super) rule_level: u32,
