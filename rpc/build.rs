@@ -7,7 +7,7 @@ use prost::Message as _;
 
 /// Between nodes: the crate `tenure-sdk` has the others.
 const PEER: &str = "proto/tenure/peer/v1/peer.proto";
-const FILES: [&str; 21] = [
+const FILES: [&str; 20] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
@@ -18,7 +18,6 @@ const FILES: [&str; 21] = [
     "proto/tenure/v1/certificate.proto",
     "proto/tenure/v1/rate.proto",
     "proto/tenure/v1/budget.proto",
-    "proto/tenure/v1/repeats.proto",
     "proto/tenure/v1/action.proto",
     "proto/tenure/v1/change.proto",
     "proto/tenure/v1/domain.proto",

@@ -50,6 +50,8 @@ pub enum Purpose {
     Close,
     /// A rename.
     Rename,
+    /// A mark for deletion.
+    Mark,
 }
 
 /// Tells a request that its client moves to another node.
@@ -128,9 +130,10 @@ pub trait Waiter: Debug + Send + Sync {
     /// The client has tried to give a file this real path through a link, and another file has it.
     fn note_name_taken(&self, _path: &SmbPath) {}
 
-    /// Set for an SMB client that repeats requests after a failover without marking them.
-    fn repeating_client(&self) -> Option<crate::RepeatingClient> {
-        None
+    /// True if the client may send requests of its lost session again without the replay flag, as
+    /// Linux and macOS do.
+    fn may_repeat_unflagged(&self) -> bool {
+        false
     }
 
     /// The purpose of the open that this request asks for, if the front end has its close already and answers both together.
@@ -138,12 +141,12 @@ pub trait Waiter: Debug + Send + Sync {
         None
     }
 
-    /// The NFS request for which the table is to remember a change of names.
+    /// The NFS request that changes a name. The table spares the delegation of its client.
     fn nfs_request(&self) -> Option<NfsRequest> {
         None
     }
 
-    /// The key under which the table is to keep the outcome of this rename, link or removal.
+    /// The key under which the table is to keep the outcome of this request's change.
     fn request_key(&self) -> Option<RequestKey> {
         None
     }

@@ -38,7 +38,7 @@ use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::service::{Maker, NamesMark};
 use crate::share::Share;
-use crate::terms::{AccessMask, CreateAction, CreateDisposition, CreateOptions};
+use crate::terms::{AccessMask, CreateAction, CreateOptions};
 
 /// How often an open is tried whose file comes or goes meanwhile.
 const TRIES_MAX: usize = 64;
@@ -101,9 +101,6 @@ impl Share {
         };
         if let Ok(Created { open, .. }) = &opened {
             caller.hold(open);
-            if open.options.contains(CreateOptions::DELETE_ON_CLOSE) {
-                caller.note_removal(self, &open.handle.table_path());
-            }
         }
         if let Some((path, deletes)) = audited {
             let made = opened.as_ref().is_ok_and(|created| created.action == CreateAction::Created);
@@ -127,24 +124,24 @@ impl Share {
             return Ok(created);
         }
         let maker = maker.unwrap_or_else(|| Maker::new(&caller.service, self, caller.waiter.departure()));
-        if let Some(mark) = caller.mark_for(&wanted) {
-            maker.mark.get_or_init(|| mark);
+        if caller.waiter.request_key().is_some() && wanted.is_recorded_creation() {
+            return Box::pin(self.create_once(caller, &wanted, &maker)).await;
         }
+        self.find_and_open(caller, &wanted, &maker).await
+    }
+
+    /// Runs steps 2 to 5 until the file keeps its name throughout.
+    async fn find_and_open(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: &Arc<Wanted>, maker: &Arc<Maker>) -> Result<Created> {
         let mut patience = Patience::default();
         // An NFS client denies nothing to others, and may delete an open file.
         let mut awaits_transient_opens = wanted.posix.is_none_or(|posix| posix.lasting.is_none());
         for _ in 0..TRIES_MAX {
-            if !matches!(wanted.disposition, CreateDisposition::Open | CreateDisposition::Overwrite) {
-                caller.service.record_changes_at(&wanted.path).await;
-            }
             let earlier_mark = maker.earlier_lookup.lock().as_ref().map(|lookup| lookup.mark);
             let mark = earlier_mark.unwrap_or_else(|| caller.service.names_mark());
-            let (Some(target), _descriptors) = resolve::resolve(caller, self, &wanted, &maker).await? else { continue };
-            let is_synced = self.sync_before_grant(caller, &wanted, &target).await?;
+            let (Some(target), _descriptors) = resolve::resolve(caller, self, wanted, maker).await? else { continue };
+            let is_synced = self.sync_before_grant(caller, wanted, &target).await?;
             if target.made {
-                caller.note_made(target.handle.id())?;
-                // Another client may have freed the path only during the lookup.
-                caller.service.record_changes_at(&wanted.path).await;
+                caller.waiter.note_made();
             } else {
                 // A client that has moved never learns of this open, so it would never close it.
                 caller.check_client_stays()?;
@@ -156,9 +153,9 @@ impl Share {
                 // A transient open would delay a deletion, and forbid the rename of a folder.
                 caller.await_transient_opens(&file).await;
             }
-            match self.open_target(caller, &wanted, target, mark).await {
+            match self.open_target(caller, wanted, target, mark).await {
                 Ok(Some(created)) if is_synced && !wanted.needs_sync_after_grant() => return Ok(created),
-                Ok(Some(created)) => return self.sync_before_answer(caller, &wanted, created).await,
+                Ok(Some(created)) => return self.sync_before_answer(caller, wanted, created).await,
                 Ok(None) => {}
                 Err(Error::Rejected(Rejection::BeingDeleted)) if patience.wait(&caller.waiter.cancellation()).await => {}
                 Err(Error::Rejected(Rejection::DeletePending | Rejection::SharingViolation))

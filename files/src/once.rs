@@ -1,20 +1,22 @@
-//! Lets a rename, a link or a removal happen once, although its client repeats the request
-//! (docs/repeats.md).
+//! Lets a change happen once, although its client repeats the request (docs/repeats.md).
 //!
-//! The front end gives the request a key, and the table keeps the outcome under that key. A repeat
-//! looks the key up before it touches a name.
+//! The front end gives the request a key, and the log has the change under that key before the
+//! storage has it. A repeat looks the key up before it touches anything.
 
-mod early;
-
-use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{EarlierTry, Intent, IntentCommand, NameChange, NfsRequest, Rejection, RepeatCommand, RequestKey, State};
-use storage::Handle;
+use lease::{
+    ALL_CHANGES_KEYED_SINCE, EarlierTry, Intent, IntentCommand, NameChange, Rejection, RepeatCommand, RequestId, RequestKey,
+    Settlement, State,
+};
+use rustix::io::Errno;
+use storage::Error::{Busy, DiskFull, Exhausted, Io};
+use storage::{Handle, SmbPath};
 use tenure_boxed::boxed;
-use tenure_sdk::{CallError, PendingCall};
+use tenure_sdk::{CallError, PendingCall, StandingIntent};
 
+use crate::budget::ParkingBackoff;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::names::Entry;
@@ -24,60 +26,51 @@ use crate::share::Share;
 /// How often a repeat checks whether the table knows the outcome of its first try.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
+/// The outcome of a change that has ended with this error, or with none.
+pub(crate) fn settlement_of(error: Option<Error>) -> Settlement {
+    match error {
+        None => Settlement::Done,
+        // A network file system may have made the change, or a part of it, before it failed.
+        Some(Error::File(Io(_) | Busy | DiskFull | Exhausted) | Error::Unavailable) => Settlement::Unknown,
+        Some(_) => Settlement::NotDone,
+    }
+}
+
+/// The error for a repeat that has no right answer, because another client has come in between.
+pub(crate) fn refuse_repeat(share: &Share, path: &SmbPath) -> Error {
+    let share = &share.config().name;
+    tracing::warn!(share, %path, "refused a repeated request: its first try may have worked, and another client has changed the file since");
+    Error::File(Errno::IO.into())
+}
+
 impl Service {
-    /// Tells the table that an NFS client has got no reply to the request in this slot.
+    /// True if the table has a change of the request in this slot.
+    #[boxed]
+    pub async fn knows_request(&self, slot: u64) -> Result<bool> {
+        self.read_table(move |state| state.has_request_in(slot)).await
+    }
+
+    /// Tells the table that an NFS client will send the request in this slot again.
     #[boxed]
     pub async fn claim_request(&self, slot: u64) -> Result<()> {
         // Any machine can name a slot, so only a known one costs a log entry.
-        if self.read_table(move |state| state.has_request_in(slot)).await? {
+        if self.knows_request(slot).await? {
             self.ask_about_repeat(RepeatCommand::Claim { slot }).await?;
         }
         Ok(())
     }
 
     /// Tells the table, with the next request, that the client will not repeat the request in this
-    /// slot. None if the request was answered early, and the table has not heard of it.
-    pub fn forget_request(&self, slot: u64) -> Result<Option<PendingCall>> {
-        if self.table.with_custodian(|custodian, _| custodian.take_unconfirmed(slot, |_| true)).flatten().is_some() {
-            return Ok(None);
+    /// slot.
+    pub fn forget_request(&self, slot: u64) -> Result<PendingCall> {
+        Ok(self.table.defer_repeat_command(RepeatCommand::Forget { slot })?)
+    }
+
+    /// Like [`forget_request`](Service::forget_request), for a caller that need not wait.
+    pub fn forget_request_later(&self, slot: u64) {
+        if let Err(error) = self.forget_request(slot) {
+            tracing::debug!(%error, "cannot end the record of a change; the table ends it within minutes");
         }
-        Ok(Some(self.table.defer_repeat_command(RepeatCommand::Forget { slot })?))
-    }
-
-    /// Gives the table the early changes whose replies may be lost. False if that has failed.
-    pub(crate) async fn record_unconfirmed_changes(&self) -> bool {
-        let changes = self.table.with_custodian(|custodian, _| custodian.take_all_unconfirmed()).unwrap_or_default();
-        self.record_changes(changes).await
-    }
-
-    /// Gives the table the early changes that have freed a path, because a request gives that path
-    /// to a file. If this node died with their records, a repeat would take the new file.
-    pub(crate) async fn record_changes_at(&self, path: &(impl Display + Sync)) {
-        let changes = self.table.with_custodian(|custodian, _| custodian.take_unconfirmed_at(|| path.to_string()));
-        if let Some(changes) = changes.filter(|changes| !changes.is_empty()) {
-            Box::pin(self.record_changes(changes)).await;
-        }
-    }
-
-    async fn record_changes(&self, changes: Vec<Arc<Intent>>) -> bool {
-        let records = changes.into_iter().map(|change| self.ask_about_repeat(RepeatCommand::NoteDone(change)));
-        let recorded = futures::future::try_join_all(records).await;
-        recorded.inspect_err(|error| tracing::warn!(%error, "cannot record early renames and removals; a client could repeat one after a failover")).is_ok()
-    }
-
-    /// Records a removal together with the next request, which marks or closes its file.
-    pub(crate) fn note_deletion(&self, removal: Intent) -> std::result::Result<(), CallError> {
-        let path = Arc::clone(&removal.path);
-        let pending = self.table.defer_repeat_command(RepeatCommand::NoteDeletion(removal.into()))?;
-        tokio::spawn(async move {
-            match pending.finish().await {
-                // The session has ended, so the table refuses the deletion too, and needs no
-                // record.
-                Ok(_) | Err(CallError::Rejected(Rejection::NoSuchSession)) => {}
-                Err(error) => tracing::warn!(%path, %error, "cannot record a removal; its client could repeat it after a failover"),
-            }
-        });
-        Ok(())
     }
 
     async fn ask_about_repeat(&self, command: RepeatCommand) -> std::result::Result<(), CallError> {
@@ -90,68 +83,83 @@ impl Caller<'_> {
     /// sessions.
     #[boxed]
     pub async fn has_request_in(&self, slot: u64) -> Result<bool> {
-        self.record_change_of_earlier_session(slot).await?;
         self.service.read_since_start(self.session, move |state| state.has_request_in(slot)).await
     }
 
-    /// Gives the table the early change in this slot, if the client has made it through this node
-    /// in an earlier session.
-    async fn record_change_of_earlier_session(&self, slot: u64) -> Result<()> {
-        let is_earlier = |key: RequestKey| key.session != Some(self.session);
-        match self.service.table.with_custodian(|custodian, _| custodian.take_unconfirmed(slot, is_earlier)).flatten() {
-            Some(change) => Ok(self.service.ask_about_repeat(RepeatCommand::NoteDone(change)).await?),
-            None => Ok(()),
-        }
+    /// The request's key, unless some nodes know keys only for renames, links and removals.
+    pub(crate) async fn key_for_any_change(&self) -> Result<Option<RequestKey>> {
+        let Some(key) = self.waiter.request_key() else { return Ok(None) };
+        let level = self.service.read_since_start(self.session, State::rule_level).await?;
+        Ok((level >= ALL_CHANGES_KEYED_SINCE).then_some(key))
     }
 
-    /// Records the request before it marks its file for deletion. The table orders that deletion
-    /// itself, so no intent carries the request's key.
-    pub(crate) fn note_deletion(&mut self, share: &Share, handle: &Arc<Handle>) -> Result<()> {
-        let Some(intent) = self.keyed_removal(share, handle) else { return Ok(()) };
+    /// Waits until the table has granted an intent.
+    pub(crate) async fn intend(&mut self, intent: Intent) -> Result<(RequestId, StandingIntent)> {
+        let intent = Arc::new(intent);
         self.waiter.note_key_sent();
-        Ok(self.service.note_deletion(intent)?)
+        let mut line = ParkingBackoff::default();
+        let request = loop {
+            let pending = self.service.table.begin_intent(Arc::clone(&intent))?;
+            let request = pending.request();
+            match self.answer_to(pending).await {
+                Err(error) if ParkingBackoff::is_cause_of(&error) => line.wait(self).await?,
+                answer => break answer.and(Ok(request))?,
+            }
+        };
+        let standing = self.service.table.standing_intent(request.sequence);
+        // The table knows the intent now, so a client that moves after this check waits for it.
+        self.check_client_stays()?;
+        Ok((request, standing))
     }
 
-    /// The removal of a file, with the request's key. None if the request has no key.
-    pub(crate) fn keyed_removal(&self, share: &Share, handle: &Arc<Handle>) -> Option<Intent> {
-        let key = self.waiter.request_key()?;
-        if handle.stream_name().is_some() {
-            return None;
-        }
+    /// Records a removal together with the next request, which opens or marks its file. The table
+    /// orders that deletion itself, so no intent carries the request's key.
+    pub(crate) fn note_deletion(&mut self, share: &Share, handle: &Arc<Handle>) -> Result<()> {
+        let Some(key) = self.waiter.request_key().filter(|_| handle.stream_name().is_none()) else { return Ok(()) };
         let entry = Entry::File(Arc::clone(handle));
-        Some(share.intent(&entry, &entry.named().link(), NameChange::Remove).with_key(Some(key)))
+        let removal = share.intent(&entry, &entry.named().link(), NameChange::Remove).with_key(Some(key));
+        let path = Arc::clone(&removal.path);
+        self.waiter.note_key_sent();
+        let pending = self.service.table.defer_repeat_command(RepeatCommand::NoteDeletion(removal.into()))?;
+        tokio::spawn(async move {
+            match pending.finish().await {
+                // The session has ended, so the table refuses the deletion too, and needs no
+                // record.
+                Ok(_) | Err(CallError::Rejected(Rejection::NoSuchSession)) => {}
+                Err(error) => tracing::warn!(%path, %error, "cannot record a removal; its client could repeat it after a failover"),
+            }
+        });
+        Ok(())
     }
 
-    /// Waits until the table knows the outcome of the request's first try, if it had one.
-    async fn await_earlier_try(&mut self, key: RequestKey) -> Result<Option<EarlierTry>> {
-        let look = move |state: &State| Some(state.earlier_try(key)).filter(|earlier| *earlier != Some(EarlierTry::Undecided));
-        self.await_table(look).await
-    }
-
-    /// Waits while another node still carries out the first try of an NFS creation. The repeat
-    /// would otherwise collide with that node's entry, or remove it as unfinished.
+    /// The change that an earlier try has made under this key. It waits until the table knows that.
     #[boxed]
-    pub async fn await_first_try(&mut self, request: NfsRequest) -> Result<()> {
-        self.await_table(move |state| (!state.is_under_way(request)).then_some(())).await
-    }
-
-    /// Reads the table until `look` finds something, or the client cancels its request.
-    async fn await_table<T: Send + 'static>(
-        &mut self,
-        look: impl Fn(&State) -> Option<T> + Clone + Send + Sync + 'static,
-    ) -> Result<T> {
+    pub async fn earlier_try(&mut self, key: RequestKey) -> Result<Option<Arc<Intent>>> {
         let service = Arc::clone(&self.service);
         let session = self.session;
+        let look = move |state: &State| (state.earlier_try(key), state.intent_of_earlier_try(key).cloned());
         let decided = async {
             loop {
-                match service.read_since_start(session, look.clone()).await? {
-                    Some(found) => return Ok(found),
-                    None => tokio::time::sleep(LOOK_EVERY).await,
+                match service.read_since_start(session, look).await? {
+                    (Some(EarlierTry::Undecided), _) => tokio::time::sleep(LOOK_EVERY).await,
+                    (_, change) => return Ok(change),
                 }
             }
         };
         let cancel = self.waiter.cancellation();
         self.wait_for_storage(cancel.run_until_cancelled(decided)).await.ok_or(Error::Rejected(Rejection::Cancelled))?
+    }
+
+    /// Like [`earlier_try`](Caller::earlier_try). No other request gets that change afterwards.
+    #[boxed]
+    pub async fn take_earlier_try(&mut self, key: RequestKey) -> Result<Option<Arc<Intent>>> {
+        let Some(change) = self.earlier_try(key).await? else { return Ok(None) };
+        self.waiter.note_key_sent();
+        match self.service.ask_about_repeat(RepeatCommand::Take(key)).await {
+            // An equal request has taken the outcome first.
+            Err(CallError::Rejected(Rejection::InvalidParameter)) => Ok(None),
+            taken => Ok(taken.map(|()| Some(change))?),
+        }
     }
 }
 
@@ -162,15 +170,6 @@ impl Share {
     pub async fn was_done_before(&self, caller: &mut Caller<'_>) -> Result<bool> {
         let Some(key) = caller.waiter.request_key() else { return Ok(false) };
         caller.enter(self)?;
-        caller.record_change_of_earlier_session(key.slot).await?;
-        if caller.await_earlier_try(key).await?.is_none() {
-            return Ok(false);
-        }
-        caller.waiter.note_key_sent();
-        match caller.service.ask_about_repeat(RepeatCommand::Take(key)).await {
-            // An equal request has taken the outcome first.
-            Err(CallError::Rejected(Rejection::InvalidParameter)) => Ok(false),
-            taken => Ok(taken.map(|()| true)?),
-        }
+        Ok(caller.take_earlier_try(key).await?.is_some())
     }
 }

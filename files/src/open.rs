@@ -1,5 +1,6 @@
 //! An open file or folder of a client (MS-FSA 2.1.1.6). Each module below has one kind of request on it.
 
+mod alter;
 mod apple;
 mod attributes;
 mod close;
@@ -85,8 +86,6 @@ pub struct Open {
     pub(crate) link: parking_lot::Mutex<Option<(SmbPath, bool)>>,
     /// Set for an open of a special file, whose `handle` can neither read nor change anything.
     special: Option<Box<parking_lot::Mutex<special::SeenSpecial>>>,
-    /// It has made its file, which has got the mark of Linux' SMB client.
-    pub(crate) has_marked_file: bool,
     /// Its client uses NFS: locks do not refuse its reads, and its files may have holes.
     pub(crate) is_posix: bool,
     /// The table does not know it, and hears of each operation as a `ForeignAccess`.
@@ -141,7 +140,6 @@ impl Open {
             guards_folder: true,
             link: None.into(),
             special: None,
-            has_marked_file: false,
             is_posix: false,
             is_foreign: false,
             writer: None,

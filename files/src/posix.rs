@@ -16,7 +16,6 @@ mod metadata;
 mod names;
 mod new;
 mod nfs3;
-mod repeats;
 mod search;
 mod smb;
 mod versions;

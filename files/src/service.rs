@@ -174,11 +174,10 @@ impl Service {
         self.changes.close();
         async {
             self.changes.wait().await;
-            let has_recorded_changes = self.record_unconfirmed_changes().await;
-            // An orderly stop tells the table that no write or change is lost. If that is not
+            // An orderly stop tells the table that no write is lost. If that is not
             // certain, the node lets its incarnation expire, and the cluster treats the node as
             // lost.
-            if self.shares.fencing.unstored.store_all().await && has_recorded_changes {
+            if self.shares.fencing.unstored.store_all().await {
                 self.table.clone().stop().await;
             }
         }

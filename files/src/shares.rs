@@ -18,7 +18,6 @@ mod members;
 mod outage;
 mod pace;
 mod permissions;
-mod recent_names;
 mod snapshots;
 mod supervisor;
 mod upkeep;
@@ -85,7 +84,6 @@ pub struct Shares {
     running: OnceLock<Running>,
     signals: Arc<Signals>,
     pub(crate) fencing: fencing::Fencing,
-    pub(crate) recent_names: recent_names::RecentNames,
     pub(crate) table_budget: Arc<crate::budget::TableBudget>,
     /// See [`Shares::note_ceph_daemon_away`].
     is_ceph_daemon_away: AtomicBool,
@@ -155,7 +153,6 @@ impl Shares {
             running,
             signals,
             fencing,
-            recent_names: recent_names::RecentNames::default(),
             table_budget: Arc::default(),
             is_ceph_daemon_away: false.into(),
             device_checks: pace::DeviceChecks::default(),

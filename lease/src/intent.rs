@@ -3,6 +3,7 @@
 //! A server names the change before it makes it. The table breaks the caching that is in the way, and then holds the files and folders until the server
 //! settles the intent. An intent whose incarnation ends is in doubt, until another server has looked at the storage.
 
+mod alteration;
 mod key;
 mod record;
 mod special;
@@ -10,6 +11,7 @@ mod special;
 use std::fmt;
 use std::sync::Arc;
 
+pub use alteration::{Alteration, Aspect};
 pub use key::{EarlierTry, RepeatCommand, RequestKey};
 pub(crate) use record::IntentRecord;
 pub use special::PlannedSpecial;
@@ -17,7 +19,7 @@ pub use special::PlannedSpecial;
 use crate::command::{Command, ForeignAccess, Operation};
 use crate::custody::Folder;
 use crate::id::{FileId, FileKey, OpenId, Sequence, SessionId};
-use crate::levels::{DELEGATIONS_SINCE, INTENTS_SINCE, REQUEST_KEYS_SINCE};
+use crate::levels::{ALL_CHANGES_KEYED_SINCE, DELEGATIONS_SINCE, INTENTS_SINCE, REQUEST_KEYS_SINCE};
 use crate::nfs::NfsRequest;
 
 /// A server's request about a change of names.
@@ -95,6 +97,13 @@ pub enum NameChange {
     Remove,
     /// The server makes one entry for an [NFS request](Intent::asked_by) that fails if the name is taken (rule level 18). The intent holds nothing.
     Make,
+    /// The server makes a file or folder that carries this mark (rule level 28). The intent needs a
+    /// key, and holds the name.
+    MakeMarked([u8; 16]),
+    /// The file keeps its names, and gets another size or other attributes (rule level 28). The
+    /// intent needs a key.
+    #[doc(hidden)]
+    Alter(Alteration),
 }
 
 /// The name that a rename or a link gives to a file.
@@ -139,6 +148,12 @@ impl Intent {
         Intent::new(folder.key(), path, folder.id, NameChange::Create).of_folder(true)
     }
 
+    /// The intent to make a file or folder with a mark. Like a special file, it has a stand-in.
+    pub fn make_marked(folder: Folder, path: Arc<str>, mark: [u8; 16]) -> Intent {
+        let stand_in = FileKey { file: Intent::id_of_name(folder.id, &path), ..folder.key() };
+        Intent::new(stand_in, path, folder.id, NameChange::MakeMarked(mark))
+    }
+
     /// Says whether it is about a folder.
     #[must_use]
     pub fn of_folder(self, is_folder: bool) -> Intent {
@@ -178,7 +193,9 @@ impl Intent {
     }
 
     pub(crate) fn rule_level(&self) -> u32 {
-        if self.holds_until_decided() {
+        if self.only_holds() {
+            ALL_CHANGES_KEYED_SINCE
+        } else if self.holds_until_decided() {
             REQUEST_KEYS_SINCE
         } else if self.asked_by.is_some() || self.change == NameChange::Make {
             DELEGATIONS_SINCE
@@ -190,6 +207,12 @@ impl Intent {
     /// True if it announces new entries, and so holds nothing.
     pub(crate) fn only_announces(&self) -> bool {
         matches!(self.change, NameChange::Create | NameChange::Make)
+    }
+
+    /// True if it holds its file or name, and breaks no caching. The server's other requests for
+    /// the same change do that.
+    pub(crate) fn only_holds(&self) -> bool {
+        matches!(self.change, NameChange::MakeMarked(_) | NameChange::Alter(_))
     }
 
     /// The name that a rename or a link makes.
@@ -217,7 +240,9 @@ impl Intent {
             NameChange::Link(name) => Operation::Link { parent: Some(name.folder) },
             NameChange::Remove if self.through.is_none() => Operation::Dispose { delete: true },
             // An open has broken the handle caching of other clients when it marked the file.
-            NameChange::Remove | NameChange::Create | NameChange::Make => Operation::SetAttributes,
+            NameChange::Remove | NameChange::Create | NameChange::Make | NameChange::MakeMarked(_) | NameChange::Alter(_) => {
+                Operation::SetAttributes
+            }
         }
     }
 
@@ -242,7 +267,8 @@ impl fmt::Display for Intent {
             NameChange::Rename(name) => write!(f, "rename {:?} to {:?}", self.path, name.path),
             NameChange::Link(name) => write!(f, "link {:?} as {:?}", self.path, name.path),
             NameChange::Remove => write!(f, "remove {:?}", self.path),
-            NameChange::Make => write!(f, "make {:?}", self.path),
+            NameChange::Make | NameChange::MakeMarked(_) => write!(f, "make {:?}", self.path),
+            NameChange::Alter(Alteration { aspect, .. }) => write!(f, "alter {aspect:?} of {:?}", self.path),
         }
     }
 }

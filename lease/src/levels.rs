@@ -90,8 +90,7 @@ pub const FIRM_CUSTODY_SINCE: u32 = 22;
 /// From this rule level on an open's writes stay tracked when its share becomes continuously
 /// available.
 pub(crate) const WRITES_STAY_TRACKED_SINCE: u32 = 22;
-/// From this rule level on every node serves reparse points and the POSIX extensions of SMB, and
-/// answers `FindNameChanges`.
+/// From this rule level on every node serves reparse points and the POSIX extensions of SMB.
 pub(crate) const UNIX_FILES_SINCE: u32 = 24;
 /// From this rule level on a kept open gives way if its client is back and does not reconnect it.
 pub(crate) const ABANDONED_OPENS_SINCE: u32 = 24;
@@ -101,6 +100,9 @@ pub(crate) const STRANDED_OPENS_SINCE: u32 = 27;
 /// From this rule level on the table knows [`RequestKey`](crate::RequestKey), and holds the files
 /// of such a request while its change is in doubt.
 pub(crate) const REQUEST_KEYS_SINCE: u32 = 27;
+/// From this rule level on creations, truncations and changes of attributes have keys too, and no
+/// change with a key is answered early.
+pub const ALL_CHANGES_KEYED_SINCE: u32 = 28;
 /// From this rule level on the blocking locks of a file leave room for its other parked requests.
 pub(crate) const BLOCKING_LOCKS_APART_SINCE: u32 = 27;
 /// From this rule level on every node knows a new file that has no owner or ACL yet.

@@ -55,11 +55,11 @@ pub use id::{
     NfsOwnerId, NodeId, NoticeNumber, OpenId, RequestId, Sequence, ServerId, SessionId, ShareId, VolumeId,
 };
 #[doc(hidden)]
-pub use intent::{EarlierTry, PlannedSpecial, RepeatCommand, RequestKey};
+pub use intent::{Alteration, Aspect, EarlierTry, PlannedSpecial, RepeatCommand, RequestKey};
 pub use intent::{Intent, IntentCommand, NameChange, NewName, Settlement};
 #[doc(hidden)]
 pub use levels::FIRM_CUSTODY_SINCE;
-pub use levels::{CATALOG_SINCE, INTENTS_SINCE, PROMISES_SINCE, RULE_LEVEL, SERVING_SINCE};
+pub use levels::{ALL_CHANGES_KEYED_SINCE, CATALOG_SINCE, INTENTS_SINCE, PROMISES_SINCE, RULE_LEVEL, SERVING_SINCE};
 pub use nfs::{NfsCommand, NfsRequest};
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};
 pub use order::Order;
@@ -75,9 +75,7 @@ pub use state::left_writes::LeftWrites;
 pub use state::{FileLimit, LOCK_BYTES, OPEN_BYTES, OldHandle};
 pub use time::LogTime;
 #[doc(hidden)]
-pub use vocabulary::{
-    INTERNAL_OPTIONS, OPTION_BEHIND_LINK, OPTION_MAY_BE_ABANDONED, OPTION_MAY_BE_REPEATED, OPTION_NAMED_BY_LINK, OPTION_POSIX,
-};
+pub use vocabulary::{INTERNAL_OPTIONS, OPTION_BEHIND_LINK, OPTION_MAY_BE_ABANDONED, OPTION_NAMED_BY_LINK, OPTION_POSIX};
 
 mod anew;
 mod apply;

@@ -14,6 +14,7 @@ mod firm;
 mod foreign;
 mod golden;
 mod intents;
+mod keyed_changes;
 mod keys;
 mod lasting;
 mod limits;

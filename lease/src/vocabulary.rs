@@ -45,9 +45,6 @@ pub const OPTION_POSIX: u32 = 1 << 28;
 /// Marks an open of a client that may drop even a persistent handle without a CLOSE, as Linux does.
 #[doc(hidden)]
 pub const OPTION_MAY_BE_ABANDONED: u32 = 1 << 27;
-/// Marks an open without a CreateGuid that its client sends again after a failover, as a Mac does.
-#[doc(hidden)]
-pub const OPTION_MAY_BE_REPEATED: u32 = 1 << 26;
 /// Marks an open for which the server has followed a symbolic link to a folder on its path. No rule
 /// of the table reads this bit.
 #[doc(hidden)]
@@ -58,8 +55,7 @@ pub const OPTION_NAMED_BY_LINK: u32 = 1 << 24;
 /// The bits that only a node's own file service sets. A node clears them in each open that does not
 /// come on `AttachWithActions`. On that stream, [`Open::with_options_of_client`] has cleared them.
 #[doc(hidden)]
-pub const INTERNAL_OPTIONS: u32 =
-    OPTION_POSIX | OPTION_MAY_BE_ABANDONED | OPTION_MAY_BE_REPEATED | OPTION_BEHIND_LINK | OPTION_NAMED_BY_LINK;
+pub const INTERNAL_OPTIONS: u32 = OPTION_POSIX | OPTION_MAY_BE_ABANDONED | OPTION_BEHIND_LINK | OPTION_NAMED_BY_LINK;
 /// The bits of CreateOptions that a client may set. SMB reserves the top byte (MS-SMB2 2.2.13).
 const CLIENT_OPTIONS: u32 = 0x00FF_FFFF;
 const _: () = assert!(CLIENT_OPTIONS & (INTERNAL_OPTIONS | LASTING | LONG_TIMEOUT | POSIX_RENAME) == 0);
@@ -112,8 +108,6 @@ pub(crate) struct Features {
     pub(crate) posix: bool,
     /// See [`OPTION_MAY_BE_ABANDONED`].
     pub(crate) may_be_abandoned: bool,
-    /// See [`OPTION_MAY_BE_REPEATED`].
-    pub(crate) may_be_repeated: bool,
 }
 
 impl Features {
@@ -125,7 +119,6 @@ impl Features {
             posix_rename: has(POSIX_RENAME),
             posix: has(OPTION_POSIX),
             may_be_abandoned: has(OPTION_MAY_BE_ABANDONED),
-            may_be_repeated: has(OPTION_MAY_BE_REPEATED),
         }
     }
 
@@ -137,7 +130,6 @@ impl Features {
             posix_rename: self.posix_rename && rule_level >= MACS_SINCE,
             posix: self.posix && rule_level >= UNIX_FILES_SINCE,
             may_be_abandoned: self.may_be_abandoned && rule_level >= ABANDONED_OPENS_SINCE,
-            may_be_repeated: self.may_be_repeated,
         }
     }
 }

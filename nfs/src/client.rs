@@ -16,7 +16,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::credential::Credential;
 use crate::lock_wait::{Waits, is_stand_in};
-use crate::repeats::Repeats;
+use crate::repeats::Unconfirmed;
 use crate::roaming::is_exported;
 use crate::session;
 use crate::state::{Other, States};
@@ -126,7 +126,7 @@ pub(crate) struct Client {
     pub(crate) created: tokio::sync::Mutex<Option<(u32, Vec<u8>)>>,
     pub(crate) states: Mutex<States>,
     pub(crate) waits: Mutex<Waits>,
-    pub(crate) repeats: Mutex<Repeats>,
+    pub(crate) unconfirmed: Mutex<Unconfirmed>,
     /// This node has let it go.
     pub(crate) has_left: CancellationToken,
     /// The ids of the shares that it has used.
@@ -149,7 +149,7 @@ impl Client {
     pub(crate) fn new(id: ClientId, verifier: Option<u64>, principal: Principal, server: IpAddr) -> Result<Client> {
         let machine = files::budget::Client::at(principal.address);
         let charged = machine.charge_session(false)?;
-        let (in_table, created, waits, repeats, has_left, shares, has_completed_reclaim) = Default::default();
+        let (in_table, created, waits, unconfirmed, has_left, shares, has_completed_reclaim) = Default::default();
         let since = Instant::now();
         Ok(Client {
             id,
@@ -162,7 +162,7 @@ impl Client {
             created,
             states: States::new(&machine).into(),
             waits,
-            repeats,
+            unconfirmed,
             has_left,
             shares,
             has_completed_reclaim,
@@ -317,7 +317,6 @@ impl Client {
             return Err(error.into());
         }
         self.has_completed_reclaim.store(self.verifier.is_none(), Ordering::Relaxed);
-        self.repeats.lock().note_taken_over(Instant::now());
         self.user_in_table.get_or_init(|| user);
         self.in_table.get_or_init(|| (session, connection));
         Ok(true)

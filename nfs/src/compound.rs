@@ -21,10 +21,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use files::budget::{Kept, Memory};
+use files::budget::{Charged, Kept, Memory};
 use files::{Caller, Departure, waits};
 use identity::Token;
-use lease::{NfsRequest, RequestKey};
+use lease::NfsRequest;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::data::FILE_SYNC;
@@ -36,7 +36,6 @@ use crate::client::Client;
 use crate::connection::Peer;
 use crate::credential::Credential;
 use crate::decode::{Claim, Head, OnFile, Operation, Sequence};
-use crate::entries::Change;
 use crate::gss;
 use crate::life::Life;
 use crate::onc::{self, HEAD_BYTES};
@@ -61,8 +60,6 @@ struct Compound {
     minor_version: u32,
     /// The delegation that the running OPEN asks for.
     wish: Option<Wish>,
-    /// The running operation, as a change of names.
-    change: Change,
     current: Option<Current>,
     saved: Option<Current>,
     cancel: CancellationToken,
@@ -91,7 +88,7 @@ pub(crate) async fn run(
     let Ok(head) = Head::decode(&mut from) else { return (onc::garbage(xid), None) };
     let (begun, cancel) = (Instant::now(), peer.hurry.child_token());
     let (credential, out) = (Arc::new(credential), onc::success(xid));
-    let (minor_version, (session, wish, change, current, saved, memory)) = (head.minor_version, Default::default());
+    let (minor_version, (session, wish, current, saved, memory)) = (head.minor_version, Default::default());
     let mut compound = Compound {
         life,
         peer,
@@ -100,7 +97,6 @@ pub(crate) async fn run(
         session,
         minor_version,
         wish,
-        change,
         current,
         saved,
         cancel: cancel.clone(),
@@ -210,11 +206,10 @@ impl Compound {
         self.bind(session.id);
         self.out.fixed(&session.id).u32(request.number).u32(request.slot).u32(highest).u32(highest);
         self.out.u32(session.back.flags() | session.client.states.lock().flags());
-        if turn == Turn::New {
-            let confirmed = session.client.repeats.lock().confirmed_by(request);
-            for request in confirmed {
-                self.life.service.forget_change(request);
-            }
+        if turn == Turn::New
+            && let Some(record) = session.client.unconfirmed.lock().confirmed_by(request)
+        {
+            self.life.service.forget_request_later(record);
         }
         self.session = (turn == Turn::New).then_some((session, request));
         Ok(turn)
@@ -263,11 +258,10 @@ impl Compound {
         let asked = audit::Asked::of(op, &operation);
         let token = export.as_ref().map_or_else(|| Arc::new(Token::anonymous()), |export| Arc::clone(&export.token));
         let session = client.session().ok_or(Status::BADSESSION)?;
-        let request = self.identify(&client, &operation).await?;
+        let request = self.identify(&client, &operation);
         let charged = request.map(|_| client.machine.charge(Kept::NfsChange)).transpose()?;
         self.wish = export.as_ref().and_then(|export| self.begin_wish(&operation, &export.share));
         let (mut waiter, allowed) = (self.waiter_for(&client, request), self.check_sender(op, &operation));
-        waiter.key = self.key_of(op, request);
         let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
         let mut done = match operation {
             Operation::Sequence(_) => Err(Status::SEQUENCE_POS),
@@ -300,19 +294,11 @@ impl Compound {
         };
         if export.as_ref().is_some_and(|export| is_of_fence(&export.share)) {
             done = Err(Status::DELAY);
-            request.inspect(|request| client.repeats.lock().note_interrupted(*request, &client.machine));
-            if let Some(key) = waiter.key
-                && let Err(error) = self.life.service.claim_request(key.slot).await
-            {
-                tracing::debug!(%error, "cannot tell the table that a client will repeat a change which a fence has interrupted");
-            }
         }
         done = done.map_err(|status| status.with_cause(waiter.no_room));
         let status = done.err().unwrap_or(Status::OK);
-        if let (Some((request, charged)), Some((_, sent_as))) =
-            (request.zip(charged).filter(|_| status != Status::BADSESSION), &self.session)
-        {
-            client.repeats.lock().note_answered(request, *sent_as, status, charged);
+        if let Some(charged) = charged.filter(|_| waiter.has_sent_key) {
+            self.keep_record(&client, status, charged).await;
         }
         export.inspect(|export| self.audit(&export.share, (&asked, waiter.audited), status));
         if status == Status::BADSESSION || waiter.needs_new_session.into_inner() {
@@ -327,24 +313,39 @@ impl Compound {
         let departure = Departure { of_address: peer.hurry.clone(), of_client: client.has_left.clone() };
         let (audited, no_room, needs_new_session) = Default::default();
         let (client, credential) = (Arc::clone(client), Arc::clone(&self.credential));
-        Patience { peer, cancel, departure, audited, no_room, client, credential, request, key: None, wish, needs_new_session }
-    }
-
-    fn key_of(&self, op: Op, request: Option<NfsRequest>) -> Option<RequestKey> {
-        let (_, sent_as) = self.session.as_ref()?;
-        repeats::key_of(op, request?, *sent_as)
-    }
-
-    /// The name under which the table is to remember an operation. Notes whether another node has begun or made its change.
-    async fn identify(&mut self, client: &Client, operation: &Operation) -> Result<Option<NfsRequest>> {
-        self.change = Change::default();
-        let handles = self.current.as_ref().map(|current| (self.saved.as_ref().map(|saved| saved.handle), current.handle));
-        let request = handles.and_then(|handles| repeats::request_of(client.id, &self.credential, operation, handles));
-        let Some(request) = request else { return Ok(None) };
-        if client.repeats.lock().may_be_repeated(request, &client.machine)? {
-            self.change.repeated = self.life.service.change_for(request).await?.map(|_| request);
+        let key = request.zip(self.session.as_ref()).map(|(request, (_, sent_as))| repeats::key_of(request, *sent_as));
+        Patience {
+            peer,
+            cancel,
+            departure,
+            audited,
+            no_room,
+            client,
+            credential,
+            request,
+            key,
+            has_sent_key: false,
+            wish,
+            needs_new_session,
         }
-        Ok(Some(request))
+    }
+
+    /// Keeps the record of an operation's change until the client has a final reply.
+    async fn keep_record(&self, client: &Client, status: Status, charged: Charged) {
+        let Some((_, sent_as)) = self.session else { return };
+        if status != Status::DELAY && status != Status::BADSESSION {
+            return client.unconfirmed.lock().add(sent_as, charged);
+        }
+        // The client sends the request again under a new number.
+        if let Err(error) = self.life.service.claim_request(repeats::slot_of(sent_as)).await {
+            tracing::warn!(%error, "cannot tell the table that a client will repeat an interrupted change");
+        }
+    }
+
+    /// The name under which the table is to remember an operation.
+    fn identify(&self, client: &Client, operation: &Operation) -> Option<NfsRequest> {
+        let handles = (self.saved.as_ref().map(|saved| saved.handle), self.current.as_ref()?.handle);
+        repeats::request_of(client.id, &self.credential, operation, handles)
     }
 
     async fn on_file(&mut self, caller: &mut Caller<'_>, op: Op, operation: OnFile) -> Result<()> {

@@ -3,7 +3,6 @@
 
 use files::posix::{FileType, Inode, SpecialKind};
 use files::{Caller, Error, FileError, Kind, Name};
-use lease::{AskedChange, NfsRequest};
 
 use crate::status::{Result, Status};
 
@@ -69,87 +68,54 @@ impl NewEntry<'_> {
     }
 }
 
-/// One request to change a name.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Change {
-    /// The request, if the table has a change that an earlier try has begun or made.
-    pub(crate) repeated: Option<NfsRequest>,
+/// Makes a folder or a special file.
+pub(crate) async fn make(
+    caller: &mut Caller<'_>,
+    folder: &Inode,
+    name: Name,
+    new: NewEntry<'_>,
+    permissions: Option<u32>,
+) -> Result<Inode> {
+    let Some(kind) = new.kind else { return Ok(folder.make_folder(caller, name, permissions).await?) };
+    if !folder.share.was_done_before(caller).await? {
+        return Ok(folder.make_special(caller, name, kind, new.target.to_vec()).await?);
+    }
+    // Another client may have taken the name since the first try.
+    let made = folder.lookup(caller, name).await?;
+    Status::EXIST.when(made.file_type() != new.file_type() || made.target().unwrap_or_default() != new.target)?;
+    Ok(made)
 }
 
-impl Change {
-    /// The entry that an earlier try has made.
-    pub(crate) async fn made_before(
-        self,
-        caller: &mut Caller<'_>,
-        folder: &Inode,
-        name: &Name,
-        wanted: (FileType, &[u8]),
-    ) -> Result<Option<Inode>> {
-        let Some(request) = self.repeated else { return Ok(None) };
-        caller.await_first_try(request).await?;
-        let Some(found) = folder.look_for(caller, name).await? else { return Ok(None) };
-        Ok(found.is_of_earlier_try(caller, wanted).await?.then_some(found))
+/// With a `kind` it fails for an entry of the other kind.
+pub(crate) async fn remove(caller: &mut Caller<'_>, folder: &Inode, name: &Name, kind: Option<Kind>) -> Result<()> {
+    if !folder.share.was_done_before(caller).await?
+        && let Err(error) = folder.remove_name(caller, name, kind).await
+    {
+        return Err(refusal(caller, folder, name, error.into()).await?);
     }
+    Ok(())
+}
 
-    /// Turns an error into success, if its cause is the change that an earlier try has made.
-    async fn unless_repeated(self, caller: &Caller<'_>, status: Status, of_repeat: Status) -> Result<()> {
-        let (Some(request), true) = (self.repeated, status == of_repeat) else { return Err(status) };
-        match caller.service.change_for(request).await? {
-            Some(AskedChange::Done(_)) => Ok(()),
-            // The table does not know yet whether the lost node or another client has changed the
-            // name. A node is about to find out.
-            Some(_) => Err(Status::DELAY),
-            None => Err(status),
-        }
+pub(crate) async fn link(caller: &mut Caller<'_>, file: &Inode, folder: &Inode, name: Name) -> Result<()> {
+    if !folder.share.was_done_before(caller).await? {
+        file.link(caller, folder, name).await?;
     }
+    Ok(())
+}
 
-    pub(crate) async fn make(
-        self,
-        caller: &mut Caller<'_>,
-        folder: &Inode,
-        name: Name,
-        new: NewEntry<'_>,
-        permissions: Option<u32>,
-    ) -> Result<Inode> {
-        Ok(match (self.made_before(caller, folder, &name, (new.file_type(), new.target)).await?, new.kind) {
-            (Some(made), _) => made.record(caller).await?,
-            (None, None) => folder.make_folder(caller, name, permissions).await?,
-            (None, Some(kind)) => folder.make_special(caller, name, kind, new.target.to_vec()).await?,
-        })
+/// False if both names are of one file, so that nothing has changed.
+pub(crate) async fn rename(caller: &mut Caller<'_>, from: &Inode, old: &Name, to: &Inode, new: &Name) -> Result<bool> {
+    if from.share.was_done_before(caller).await? {
+        return Ok(true);
     }
+    match from.rename_name(caller, old, (to, new)).await {
+        Ok(has_changed) => Ok(has_changed),
+        Err(error) => Err(refusal(caller, from, old, error.into()).await?),
+    }
+}
 
-    /// With a `kind` it fails for an entry of the other kind.
-    pub(crate) async fn remove(self, caller: &mut Caller<'_>, folder: &Inode, name: &Name, kind: Option<Kind>) -> Result<()> {
-        if !folder.share.was_done_before(caller).await?
-            && let Err(error) = folder.remove_name(caller, name, kind).await
-            && let Err(status) = self.unless_repeated(caller, error.into(), Status::NOENT).await
-        {
-            return Err(refusal(caller, folder, name, status).await?);
-        }
-        Ok(())
-    }
-
-    pub(crate) async fn link(self, caller: &mut Caller<'_>, file: &Inode, folder: &Inode, name: Name) -> Result<()> {
-        if !folder.share.was_done_before(caller).await?
-            && let Err(error) = file.link(caller, folder, name.clone()).await
-        {
-            self.unless_repeated(caller, error.into(), Status::EXIST).await?;
-            Status::EXIST.when(folder.lookup(caller, name).await?.id() != file.id())?;
-        }
-        Ok(())
-    }
-
-    /// False if both names are of one file, so that nothing has changed.
-    pub(crate) async fn rename(self, caller: &mut Caller<'_>, from: &Inode, old: &Name, to: &Inode, new: &Name) -> Result<bool> {
-        if from.share.was_done_before(caller).await? {
-            return Ok(true);
-        }
-        match from.rename_name(caller, old, (to, new)).await {
-            Ok(has_changed) => Ok(has_changed),
-            Err(error) => match self.unless_repeated(caller, error.into(), Status::NOENT).await {
-                Ok(()) => Ok(true),
-                Err(status) => Err(refusal(caller, from, old, status).await?),
-            },
-        }
-    }
+/// True if an earlier try of the request has made its file.
+pub(crate) async fn was_made_before(caller: &mut Caller<'_>) -> Result<bool> {
+    let Some(key) = caller.waiter.request_key() else { return Ok(false) };
+    Ok(caller.earlier_try(key).await?.is_some())
 }

@@ -188,9 +188,9 @@ impl Life {
     /// Ends a client with its opens and locks.
     pub(crate) async fn end(&self, client: &Arc<Client>) {
         self.forget(client);
-        let unconfirmed = client.repeats.lock().take_unconfirmed();
-        for request in unconfirmed {
-            self.service.forget_change(request);
+        let unconfirmed = client.unconfirmed.lock().take_all();
+        for record in unconfirmed {
+            self.service.forget_request_later(record);
         }
         self.revoke(client, |_| true).await;
         self.detach(client).await;

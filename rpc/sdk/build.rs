@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-const FILES: [&str; 20] = [
+const FILES: [&str; 19] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
@@ -13,7 +13,6 @@ const FILES: [&str; 20] = [
     "proto/tenure/v1/certificate.proto",
     "proto/tenure/v1/rate.proto",
     "proto/tenure/v1/budget.proto",
-    "proto/tenure/v1/repeats.proto",
     "proto/tenure/v1/action.proto",
     "proto/tenure/v1/change.proto",
     "proto/tenure/v1/domain.proto",

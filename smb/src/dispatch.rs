@@ -103,11 +103,11 @@ async fn receive(
         connection.note_begun(&mut underway);
         let (mut compound, count) = (Compound::new(sealed, underway, memory), requests.len());
         let mut purpose = purpose_of_open(&frame, &requests);
-        let related = requests.get(1).filter(|(header, ..)| header.flags.contains(HeaderFlags::RELATED));
-        let mut next = related.map(|(header, range, _)| (header.command, frame.slice(range.clone())));
+        let related = requests[1..].iter().take_while(|(header, ..)| header.flags.contains(HeaderFlags::RELATED));
+        let mut following: Vec<_> = related.map(|(header, range, _)| (header.command, frame.slice(range.clone()))).collect();
         for (number, (header, range, cancel)) in requests.into_iter().enumerate() {
             let mut context = Context::new((&life, &connection), (header, frame.clone(), cancel), compound, number + 1 == count);
-            (context.purpose, context.next) = (purpose.take(), next.take());
+            (context.purpose, context.following) = (purpose.take(), std::mem::take(&mut following));
             let response = answer(&mut context, &frame[range]).await;
             compound = context.finish(response, count == 1);
             if count > 1 && compound.is_too_long() {

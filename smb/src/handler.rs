@@ -34,11 +34,15 @@ pub(crate) type Answer = Result<NtStatus, NtStatus>;
 /// Carries a request out, and appends the body of its response behind the header.
 pub(crate) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let answered = answer_command(context, message, out).await;
-    match context.missing_open.take() {
+    let answered = match context.missing_open.take() {
         Some((open, seal)) if answered.is_err() && context.is_of_returned_client() => {
             old_handle::answer(context, open, seal, message, out).await
         }
         _ => answered,
+    };
+    match answered {
+        Err(refusal) => Err(Box::pin(repeats::harmless_refusal(context, message, refusal)).await),
+        answered => answered,
     }
 }
 

@@ -11,11 +11,12 @@ use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use bytes::Bytes;
-use files::{Audited, Caller, Purpose, Waiter as _};
+use files::{Audited, Caller, Purpose};
 use lease::{LeaseKey, OpenId, RequestKey, Seal};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::find::{check_signature, sealing_session, session_of};
+pub(crate) use self::once::Change;
 pub(crate) use self::reply::Compound;
 use crate::connection::Connection;
 use crate::crypto::Signer;
@@ -53,9 +54,8 @@ pub(crate) struct Context {
     last: bool,
     /// Of a CREATE whose frame closes the open again.
     pub(crate) purpose: Option<Purpose>,
-    /// Of the first request of a frame: the command and the message of the next, if that is
-    /// related.
-    pub(crate) next: Option<(Command, Bytes)>,
+    /// Of the first request of a frame: the commands and messages of the related ones behind it.
+    pub(crate) following: Vec<(Command, Bytes)>,
     /// The request or its open uses the POSIX extensions.
     pub(crate) posix: bool,
     pub(crate) begun: Instant,
@@ -107,7 +107,7 @@ impl Context {
             borrowed: Vec::new(),
             last,
             purpose,
-            next: None,
+            following: Vec::new(),
             posix: false,
             begun: Instant::now(),
             opening,
@@ -215,12 +215,6 @@ impl Context {
     /// True for Linux, in a session that replaces a lost one.
     pub(crate) fn is_of_returned_linux(&self) -> bool {
         self.connection.has_negotiated_posix() && self.is_of_returned_client()
-    }
-
-    /// True if Linux or a Mac may have sent this request in its lost session too.
-    pub(crate) fn may_be_repeat(&self) -> bool {
-        let has_returned = self.repeating_client().is_some_and(|client| client.previous.is_some());
-        has_returned && self.tree.as_ref().is_some_and(|tree| tree.repeats.contains(self.begun))
     }
 
     /// Lets the related requests succeed without an open, because an earlier try has done their

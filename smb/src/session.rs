@@ -3,7 +3,6 @@
 mod borrowed;
 mod client_kind;
 mod creates;
-mod repeat_window;
 mod saving;
 mod slots;
 mod usage;
@@ -24,7 +23,6 @@ use self::borrowed::BorrowedOpens;
 pub(crate) use self::client_kind::ClientKind;
 use self::client_kind::ClientTraits;
 use self::creates::RunningCreates;
-use self::repeat_window::RepeatWindow;
 use self::saving::SavedNames;
 use self::slots::Slots;
 pub(crate) use self::usage::Usage;
@@ -125,7 +123,6 @@ pub(crate) struct Tree {
     pub(crate) standing: Mutex<Option<files::Standing>>,
     posix_share: OnceLock<Arc<Share>>,
     pub(crate) saving: SavedNames,
-    pub(crate) repeats: RepeatWindow,
     _charged: Charged,
 }
 
@@ -302,7 +299,6 @@ impl Session {
             return Err(NtStatus::INSUFFICIENT_RESOURCES);
         }
         let id = self.tree_last.fetch_add(1, Ordering::Relaxed).checked_add(1).ok_or(NtStatus::INSUFFICIENT_RESOURCES)?;
-        let (posix_share, repeats) = (OnceLock::new(), RepeatWindow::new());
         let standing = match &target {
             Target::Disk(share) => Some(share.config().standing(&self.token())).into(),
             Target::Pipes(_) => None.into(),
@@ -311,9 +307,8 @@ impl Session {
             id,
             target,
             standing,
-            posix_share,
+            posix_share: OnceLock::new(),
             saving: SavedNames::default(),
-            repeats,
             encrypts: AtomicBool::new(false),
             _charged: charged,
         });

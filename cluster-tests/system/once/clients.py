@@ -45,7 +45,12 @@ from macs.requests import QUERY
 Result = TypeVar("Result")
 PERSISTENT, PROTECTED_DACL, READ_CONTROL = 2, 0x9004, 0x20000
 UNCHECKED, EXCLUSIVE, DIRECTORY, SYMLINK = 0, 3, 2, 5
-ACL_ATTRIBUTE = 1 << 12
+SIZE_ATTRIBUTE, ACL_ATTRIBUTE = 1 << 4, 1 << 12
+# The mode is in the second word of the mask.
+MODE_ATTRIBUTE = 1 << 1
+EMPTY = words(1, SIZE_ATTRIBUTE) + opaque(bytes(8))
+BASIC, STANDARD, END_OF_FILE = 4, 5, 20
+READ_ONLY, HIDDEN = 1, 2
 # The modes of the empty file that Windows turns into a link.
 PLACEHOLDER = (MAY_WRITE | raw_smb.MAY_TOUCH | MAY_DELETE, SHARE_ALL, NEW, raw_smb.LINK_ITSELF)
 CLOSING = (raw_smb.CLOSE, struct.pack("<HH4x", 24, 0) + SAME_FILE)
@@ -55,6 +60,10 @@ def turning_into_link(file: bytes) -> tuple[int, bytes]:
     """The request that makes an empty file a symbolic link to `old`."""
     link = raw_smb.symlink("old")
     return raw_smb.IOCTL, struct.pack("<H2xI16sII12xII4x", 57, raw_smb.SET_REPARSE_POINT, file, 120, len(link), 0, 1) + link
+
+
+def with_attributes(attributes: int) -> tuple[int, bytes]:
+    return raw_smb.SET, setting(SAME_FILE, BASIC, struct.pack("<32xI4x", attributes))
 
 
 def nfs_port(node: int) -> int:
@@ -121,6 +130,15 @@ class Client:
 
     def connection(self) -> socket.socket:
         raise NotImplementedError
+
+    def add_line(self) -> None:
+        """Writes to `old`, and leaves a file with the text that it has found there. A second truncation then shows."""
+        smb = Smb(self.place.user, self.place.share, f"127.0.0.{self.place.node}")
+        with smb.opened(f"{self.place.folder}/old", MAY_WRITE) as file:
+            found = smb.read(file) if struct.unpack_from("<8xQ", smb.query(file, STANDARD))[0] else b""
+            smb.write(file, b"+", offset=len(found))
+        smb.put(f"{self.place.folder}/found", found + b".")
+        smb.disconnect()
 
     def use_folder(self) -> None:
         """Has the client's node borrow the folder, so that it answers early where it may."""
@@ -279,6 +297,12 @@ class ByPath(SmbClient):
     def rename(self) -> None:
         self.through("old", (MAY_DELETE, SHARE_ALL, OPEN, 0), (raw_smb.SET, setting(SAME_FILE, raw_smb.RENAME, new_name(self.path("new"), True))))
 
+    def truncate(self) -> None:
+        self.through("old", (MAY_WRITE, SHARE_ALL, OPEN, 0), (raw_smb.SET, setting(SAME_FILE, END_OF_FILE, bytes(8))))
+
+    def protect(self) -> None:
+        self.through("old", (raw_smb.MAY_TOUCH, SHARE_ALL, OPEN, 0), with_attributes(READ_ONLY))
+
 
 class Mac(ByPath):
     def connect(self, node: int, previous: int | None) -> Smb:
@@ -299,6 +323,12 @@ class Linux(ByPath):
 
     def remove(self) -> None:
         self.through("old", (MAY_DELETE, SHARE_ALL, OPEN, DELETE_ON_CLOSE))
+
+    def remove_open(self) -> None:
+        """Linux 7 deletes a file that one of its programs has open in three steps."""
+        renaming = (raw_smb.SET, setting(SAME_FILE, raw_smb.RENAME, new_name(self.path(".__smb0001"), True)))
+        marking = (raw_smb.SET, setting(SAME_FILE, raw_smb.DISPOSITION, b"\1"))
+        self.through("old", (MAY_DELETE | raw_smb.MAY_TOUCH, SHARE_ALL, OPEN, 0), with_attributes(HIDDEN), renaming, marking)
 
     def link(self) -> None:
         self.through("old", (MAY_LOOK, SHARE_ALL, OPEN, 0), (raw_smb.SET, setting(SAME_FILE, raw_smb.LINK, new_name(self.path("new"), False))))
@@ -348,6 +378,22 @@ class NfsClient(Client):
 
     def save(self) -> None:
         self.write_file("new", words(UNCHECKED))
+
+    def truncate(self) -> None:
+        self.set_attributes_of("old", EMPTY)
+
+    def empty_by_open(self) -> None:
+        claim = words(0, 3, 0) + self.nfs.client + opaque("owner") + words(1, UNCHECKED) + EMPTY + words(0) + opaque("old")
+        state = words(0) + self.request(*to(self.folder), operation(raw_nfs.OPEN, claim)).result(raw_nfs.OPEN).take(16)[4:]
+        self.nfs.on(self.nfs.handle(f"{self.place.share}/{self.place.folder}/old"), raw_nfs.CLOSE, words(0), state)
+
+    def set_attributes(self) -> None:
+        self.nfs.put(self.folder, "new", b"new")
+        self.set_attributes_of("new", words(2, SIZE_ATTRIBUTE, MODE_ATTRIBUTE) + opaque(words(0, 2, 0o640)))
+
+    def set_attributes_of(self, name: str, attributes: bytes) -> None:
+        file = self.nfs.handle(f"{self.place.share}/{self.place.folder}/{name}")
+        self.request(*to(file), operation(raw_nfs.SETATTR, raw_nfs.NO_OPEN, attributes))
 
     def save_with_acl(self) -> None:
         """The owner gets all rights, and bob may read."""
@@ -468,6 +514,12 @@ class Nfs3Client(Client):
         file = self.nfs.create(self.folder, "new")
         self.nfs.write(file)
         self.request(raw_nfs3.SETATTR, file, settings(0o640, 2), words(0))
+
+    def truncate(self) -> None:
+        self.request(raw_nfs3.SETATTR, self.nfs.look_up(self.folder, "old"), settings(size=0), words(0))
+
+    def empty_by_open(self) -> None:
+        self.request(raw_nfs3.CREATE, self.folder, opaque("old"), words(raw_nfs3.UNCHECKED) + settings(size=0))
 
     def write(self) -> None:
         self.request(raw_nfs3.WRITE, self.nfs.look_up(self.folder, "old"), bytes(8), words(3, raw_nfs3.FILE_SYNC), opaque("new"))

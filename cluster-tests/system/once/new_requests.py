@@ -6,12 +6,13 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 from harness.cluster import AS_USER, EXPORTED, NODE_UID, Cluster, put
 from harness.host import PATIENCE, equal, run, suspend, until
 from harness.raw import outcome
-from harness.raw_nfs import opaque, words
+from harness.raw_nfs import opaque, with_mode, words
 from harness.raw_smb import (
     DELETE_ON_CLOSE,
     DISPOSITION,
@@ -29,7 +30,9 @@ from once.clients import (
     Mac,
     NfsClient,
     Place,
+    Result,
     Windows,
+    patiently,
     turning_into_link,
 )
 from once.sweep import NEXT, RIVAL, SHARES, VICTIM, Sweep
@@ -146,18 +149,73 @@ def check_linux_has_made_a_file_in_between() -> None:
             client.rename()
 
 
-def check_only_the_first_change_after_an_early_one_spares_a_newer_file() -> None:
-    with rotated_folder(WITH_EARLY_ANSWERS) as (cluster, folder):
-        rival = Linux(Place("bob", WITH_EARLY_ANSWERS.share, WITH_EARLY_ANSWERS.folder, RIVAL))
+def check_an_idle_client_renames_a_file_that_is_newer_than_its_lost_node() -> None:
+    with rotated_folder(WITH_EARLY_ANSWERS) as (cluster, _):
         client = Linux(WITH_EARLY_ANSWERS)
         client.use_folder()
-        client.rename()
+        client.remove()
         cluster.kill(VICTIM)
-        save(rival)
+        save(Linux(Place("bob", WITH_EARLY_ANSWERS.share, WITH_EARLY_ANSWERS.folder, RIVAL)))
         client.move_to(NEXT)
         client.rename()
-        equal((folder / "new").read_text(), "first")
+
+
+def check_linux_truncates_again_after_it_has_written() -> None:
+    with rotated_folder() as (cluster, folder):
+        client = Linux(PLACE)
+        client.truncate()
+        save(client)
+        cluster.kill(VICTIM)
+        client.move_to(NEXT)
+        client.truncate()
+        equal((folder / "old").read_text(), "")
+        save(client)
         client.rename()
+
+
+def repeat_after_kill(cluster: Sweep, client: NfsClient, between: Callable[[], object]) -> None:
+    """The client's next request gets its reply, but repeats it at the next node as if it had not."""
+
+    def exchange(ask: Callable[[], Result], repeat: Callable[[], Result], prepare_repeat: Callable[[], None]) -> Result:
+        ask()
+        cluster.kill(VICTIM)
+        between()
+        client.move_to(NEXT)
+        prepare_repeat()
+        return repeat()
+
+    setattr(client, "exchange", exchange)  # noqa: B010
+
+
+def check_a_repeated_chmod_spares_a_later_one() -> None:
+    with Sweep() as cluster:
+        cluster.form(3)
+        folder = put(cluster.open_share(PLACE.share, EXPORTED, *SHARES[PLACE.share]) / PLACE.folder, None)
+        client, rival = NfsClient(PLACE), NfsClient(replace(PLACE, node=RIVAL))
+        client.save()
+        repeat_after_kill(cluster, client, lambda: rival.set_attributes_of("new", with_mode(0o600)))
+        client.set_attributes_of("new", with_mode(0o666))
+        equal((folder / "new").stat().st_mode & 0o777, 0o600)
+
+
+def check_a_repeated_mkdir_makes_no_second_folder() -> None:
+    with Sweep() as cluster:
+        cluster.form(3)
+        folder = put(cluster.open_share(PLACE.share, EXPORTED, *SHARES[PLACE.share]) / PLACE.folder, None)
+        client, rival = NfsClient(PLACE), NfsClient(replace(PLACE, node=RIVAL))
+        repeat_after_kill(cluster, client, lambda: patiently(lambda: rival.nfs.rename(rival.folder, "new", "moved"), "DELAY"))
+        equal(outcome(client.mkdir), "IO")
+        equal(os.listdir(folder), ["moved"])
+
+
+def check_linux_gets_no_refusal_after_which_it_deletes_the_target() -> None:
+    with Sweep() as cluster:
+        cluster.form(3)
+        folder = put(cluster.open_share(PLACE.share, *SHARES[PLACE.share]) / PLACE.folder, None, 0o1777)
+        put(folder / "old", "of another user", 0o644)
+        equal(outcome(Linux(PLACE).rename), "ACCESS_DENIED")
+        Linux(PLACE).save()
+        equal(outcome(Linux(PLACE).rename), "SHARING_VIOLATION")
 
 
 def check_a_repeat_spares_a_file_that_was_made_through_the_lost_node() -> None:
@@ -181,18 +239,6 @@ def check_a_repeat_spares_a_file_that_was_made_through_the_lost_node() -> None:
         renaming.result(PATIENCE)
         run("nft", "delete table ip lost")
         equal({entry.name: entry.read_text() for entry in folder.iterdir()}, {"new": "first", "old": "bob"})
-
-
-def check_an_earlier_file_is_renamed_after_an_early_change() -> None:
-    with rotated_folder(WITH_EARLY_ANSWERS) as (cluster, folder):
-        client = Linux(WITH_EARLY_ANSWERS)
-        client.use_folder()
-        client.remove()
-        save(client)
-        cluster.kill(VICTIM)
-        client.move_to(NEXT)
-        client.rename()
-        assert not (folder / "old").exists()
 
 
 def save(client: Linux) -> None:

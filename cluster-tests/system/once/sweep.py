@@ -67,7 +67,17 @@ LATE_CALLS_SECONDS = 0.3
 CACHED_SECONDS = 2
 OWNER_AND_DACL = 5
 # The operations of a second client that could make an operation happen twice.
-RIVALS = {"create": ["create"], "mkdir": ["mkdir"], "symlink": ["symlink"], "link": ["link"], "rename": ["rename", "refill"], "remove": ["remove", "refill"]}
+RIVALS = {
+    "create": ["create"],
+    "mkdir": ["mkdir"],
+    "symlink": ["symlink"],
+    "link": ["link"],
+    "rename": ["rename", "refill"],
+    "remove": ["remove", "refill"],
+    "remove_open": ["refill"],
+    "truncate": ["add_line"],
+    "empty_by_open": ["add_line"],
+}
 # The client first makes the entry on which these operations act.
 NEED_AN_ENTRY = ("rmdir", "set_attributes")
 # With these faults Windows can get an error although its link is made (docs/repeats.md).
@@ -95,12 +105,14 @@ def rows(kind: type[Client], *operations: str) -> Iterator[Row]:
 
 
 ROWS = [
-    *rows(NfsClient, "create", "save", "save_with_acl", "mkdir", "symlink", "link", "rename", "remove"),
+    *rows(NfsClient, "create", "save", "save_with_acl", "mkdir", "symlink", "link", "rename", "remove", "truncate", "empty_by_open", "set_attributes"),
     *rows(Nfs3Client, "create", "create_guarded", "save", "mkdir", "symlink", "mknod", "link", "rename", "remove", "rmdir", "set_attributes", "write"),
-    *rows(Linux, "create", "save", "mkdir", "symlink", "link", "rename", "remove"),
-    *rows(Mac, "create", "mkdir", "symlink", "rename", "remove"),
+    *rows(Nfs3Client, "truncate", "empty_by_open"),
+    *rows(Linux, "create", "save", "mkdir", "symlink", "link", "rename", "remove", "remove_open", "truncate", "protect"),
+    *rows(Mac, "create", "mkdir", "symlink", "rename", "remove", "truncate"),
     *rows(Windows, "create", "save", "create_private", "overwrite", "mkdir"),
     *(Row(kind, "overwrite", "rotate") for kind in (Windows, Linux, Mac)),
+    Row(Linux, "truncate", "rotate"),
     Row(Windows, "rename"),
     Row(Windows, "rename", "refill"),
     Row(Windows, "symlink"),
@@ -319,10 +331,10 @@ def entries_after_failure(operation: str, before: tuple[str, ...], finished: tup
     """The states in which a failed operation may leave the folder."""
     match operation:
         # No file system can undo a truncation or a write.
-        case "overwrite":
+        case "overwrite" | "truncate" | "empty_by_open":
             return [before, tuple(entry.replace("'first'", "''") for entry in before)]
         case "set_attributes":
-            return [before, tuple(entry.replace("'new'", "'ne'") for entry in before)]
+            return [before, tuple(entry.replace("'new'", "'ne'") for entry in before), finished]
         case "write":
             return [before, finished]
         # NFS sets the attributes after the creation, when another client may use the entry already.

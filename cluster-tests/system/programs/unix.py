@@ -8,7 +8,7 @@ from typing import NamedTuple
 from harness import guest_calls
 from harness.cluster import Cluster
 from harness.guest import Linux, booted
-from harness.host import each, equal, has
+from harness.host import each, equal, has, until
 
 from programs import workloads
 from programs.mounts import ANN, PLAIN, POSIX, with_ann
@@ -85,14 +85,21 @@ def open_files_are_deleted_and_replaced(site: Site) -> None:
     equal(site.run("exec 3<gone; rm gone; echo third >gone; read -r old <&3; echo $old; cat gone").split(), ["again", "third"])
 
 
-def a_refused_save_keeps_the_old_text(site: Site) -> None:
+def a_save_replaces_a_file_that_a_program_reads(site: Site) -> None:
     site.run("echo old >notes")
-    for point in (site.two, site.one):
-        reader = site.linux.call(os.open, point / "notes", os.O_RDONLY)
-        has(site.run("! sed -i s/old/new/ notes 2>&1"), "Device or resource busy")
-        site.linux.call(os.close, reader)
-        equal(site.run("cat notes $two/notes").split(), ["old", "old"])
-    equal(site.run("sed -i s/old/new/ notes; cat $two/notes"), "new")
+    reader = site.linux.call(os.open, site.two / "notes", os.O_RDONLY)
+    equal(site.run("sed -i s/old/new/ notes; cat notes"), "new")
+    equal(site.linux.call(os.read, reader, 9), b"old\n")
+    until("the reader's machine sees the new text", lambda: site.run("cat $two/notes || true") == "new")
+    site.linux.call(os.close, reader)
+    reader = site.linux.call(os.open, site.one / "notes", os.O_RDONLY)
+    equal(site.run("sed -i s/new/newer/ notes; cat notes"), "newer")
+    site.linux.call(os.close, reader)
+
+
+def a_rename_replaces_a_read_only_file_and_an_empty_folder(site: Site) -> None:
+    equal(site.run("echo old >kept; chmod 444 kept; echo new >next; mv -f next kept; cat kept"), "new")
+    equal(site.run("mkdir empty full; touch full/file; mv -T full empty; ls empty"), "file")
 
 
 def a_writer_sees_that_its_file_has_lost_its_name(site: Site) -> None:
@@ -130,7 +137,7 @@ def on_a_share(cluster: Cluster, linux: Linux, permissions: str, options: str) -
     steps += [trees_with_links_are_copied_whole, mail_is_read_while_it_arrives] * (name in ("windows", "unix-posix"))
     steps += [modes_and_names_are_exact, open_files_are_deleted_and_replaced, locks_are_advisory] * (options == POSIX)
     steps += [a_writer_sees_that_its_file_has_lost_its_name] * (options == POSIX)
-    steps += [a_refused_save_keeps_the_old_text] * (options == PLAIN)
+    steps += [a_save_replaces_a_file_that_a_program_reads, a_rename_replaces_a_read_only_file_and_an_empty_folder] * (options == PLAIN)
     each(*(partial(step, site.below(step.__name__)) for step in steps))
 
 

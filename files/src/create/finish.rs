@@ -35,7 +35,6 @@ pub(super) async fn finish(
     open.create_guid = wanted.create_guid();
     open.is_posix = wanted.is_of_nfs();
     open.seal = seal;
-    open.has_marked_file = made && open.kind() == Kind::File && caller.mark_for(wanted).is_some();
     let lets_enter = wanted.share_access.contains(ShareAccess::WRITE) && !rights.granted.contains(AccessMask::DELETE);
     open.guards_folder = open.kind() == Kind::Directory && !lets_enter;
     if opened.durable.is_some() {

@@ -22,7 +22,7 @@ use tenure_sdk::Opened;
 
 use super::resolve::Target;
 use super::{Created, Wanted};
-use crate::caller::Caller;
+use crate::caller::{Caller, Purpose};
 use crate::error::{Error, Result};
 use crate::service::NamesMark;
 use crate::share::Share;
@@ -78,14 +78,14 @@ pub(super) async fn grant(
     }
     let mut granted = if let Some(early) = early::open(caller, share, wanted, target).await {
         Granted { opened: early.opened, asked_at, is_early: true, seal: early.seal, doubted_path: None }
-    } else if caller.waiter.purpose().is_some()
+    } else if matches!(caller.waiter.purpose(), Some(Purpose::Close | Purpose::Rename))
         // The search for a recycle bin can find the file under a name that a rival has given it.
         && target.handle.path() == path
         && let Some(created) = Box::pin(brief::open(caller, share, wanted, target)).await?
     {
         return Ok(Decision::Unrecorded(created));
     } else {
-        if deletes {
+        if deletes || caller.waiter.purpose() == Some(Purpose::Mark) {
             caller.note_deletion(share, &target.handle)?;
         }
         let opened = ask::ask(caller, share, wanted, target).await?;

@@ -5,7 +5,7 @@
 //! | [`replay`] | has the replay flag and a CreateGuid that the table knows |
 //! | [`again`] | reconnects an open that the table has kept |
 //! | [`reclaim`] | reconnects an early open that the table has never had |
-//! | [`repeated`] | is an exclusive creation that Linux or a Mac repeats without the flag |
+//! | [`repeated`] | is a creation that Linux, a Mac or an NFS client repeats by its path |
 
 mod again;
 mod reclaim;

@@ -16,6 +16,7 @@ use crate::budget::Descriptors;
 use crate::caller::Caller;
 use crate::error::{Error as ServiceError, Result};
 use crate::notify::Event;
+use crate::once::refuse_repeat;
 use crate::service::Maker;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
@@ -46,8 +47,8 @@ pub(super) async fn resolve(
             found
         });
         match found.await {
-            // The name is free, and the table has yet to hear of the folder.
-            Err(ServiceError::File(Error::Unavailable)) if maker.wait().await? => {
+            // The name is free, and the table has yet to hear of the creation.
+            Err(ServiceError::File(Error::Unavailable)) if Box::pin(maker.record_and_wait(caller, &wanted.path)).await? => {
                 step = |share, token, wanted, maker| make(share, token, wanted, maker).map(Found::Target);
             }
             Err(error) => return Err(error),
@@ -93,9 +94,19 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
         if handle.looked_unfinished() && *maker.awaited_file.lock() != Some(handle.id()) {
             return Ok(Found::Unfinished(Arc::new(handle.into_handle())));
         }
-        if wanted.replay && !share.is_read_only_for(token) && is_made_by(&handle, wanted, maker)? {
+        if let Some(mark) = maker.mark_of_earlier_try.get() {
+            if handle.extra(Extra::Maker)? != mark {
+                return Ok(Found::Taken(handle.key()));
+            }
+            if share.is_read_only_for(token) {
+                return Err(Error::AccessDenied.into());
+            }
+            let rights = authorize::of_new(share, token, wanted, &handle)?;
+            return Ok(Found::Target(Some(Target::new(handle, rights, false, None))));
+        }
+        if wanted.replay && !share.is_read_only_for(token) && is_made_by(&handle, wanted)? {
             // Its node was lost before the table knew of it.
-            let rights = if wanted.gets_mark() || wanted.persistent().is_some() {
+            let rights = if wanted.persistent().is_some() {
                 authorize::of_new(share, token, wanted, &handle)?
             } else {
                 // The file keeps this CreateGuid for good, so its creator gets no extra rights.
@@ -139,6 +150,9 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
     if matches!(wanted.disposition, CreateDisposition::Open | CreateDisposition::Overwrite) {
         return Err(Error::NotFound.into());
     }
+    if maker.mark_of_earlier_try.get().is_some() {
+        return Err(refuse_repeat(share, &wanted.path));
+    }
     make(share, token, wanted, maker).map(Found::Target)
 }
 
@@ -154,10 +168,7 @@ impl Wanted {
 }
 
 /// Whether this very request has made the file, and was not granted.
-fn is_made_by(handle: &Handle, wanted: &Wanted, maker: &Maker) -> storage::Result<bool> {
-    if wanted.gets_mark() {
-        return Ok(maker.adopted.get() == Some(&handle.id()));
-    }
+fn is_made_by(handle: &Handle, wanted: &Wanted) -> storage::Result<bool> {
     let Some(guid) = wanted.guid_to_store().filter(|_| handle.stream_name().is_none()) else { return Ok(false) };
     Ok(handle.extra(Extra::Maker)? == guid.to_bytes())
 }

@@ -16,7 +16,6 @@ const ACCESS_CHANGES: AccessMask = AccessMask::from_bits_retain(0x000D_0156);
 /// The table keeps these two among an open's options, so that a reconnect gets them back.
 pub(crate) const POSIX_EXTENSIONS: CreateOptions = CreateOptions::from_bits_retain(lease::OPTION_POSIX);
 pub(super) const OF_LINUX: CreateOptions = CreateOptions::from_bits_retain(lease::OPTION_MAY_BE_ABANDONED);
-pub(super) const MAY_BE_REPEATED: CreateOptions = CreateOptions::from_bits_retain(lease::OPTION_MAY_BE_REPEATED);
 
 /// What a client asks for when it opens a file.
 #[derive(Debug, Clone)]
@@ -112,12 +111,6 @@ impl Wanted {
     #[must_use]
     pub fn of_linux(self) -> Wanted {
         Wanted { options: self.options | OF_LINUX, ..self }
-    }
-
-    /// An open that its client sends again after a failover, and that has no CreateGuid.
-    #[must_use]
-    pub fn repeated_by_path(self) -> Wanted {
-        Wanted { options: self.options | MAY_BE_REPEATED, ..self }
     }
 
     pub(crate) fn has_posix_extensions(&self) -> bool {

@@ -1,6 +1,6 @@
 //! Sets times, attributes and extended attributes (MS-FSA 2.1.5.15.2, 2.1.5.15.6, 2.1.5.10.36).
 
-use lease::Operation;
+use lease::{Aspect, Operation};
 use storage::{Attributes, Handle, Kind, Times};
 use tenure_boxed::boxed;
 
@@ -96,7 +96,14 @@ impl Open {
         filter: CompletionFilter,
         change: impl FnOnce(&Handle) -> storage::Result<()> + Send + 'static,
     ) -> Result<()> {
-        self.change(caller, (&Operation::SetAttributes, Cost::Long), |handle| handle.change_metadata(change)).await?;
+        let aspect = if filter.contains(CompletionFilter::EA) {
+            Aspect::Extended
+        } else if filter.contains(CompletionFilter::LAST_WRITE) {
+            Aspect::WriteTime
+        } else {
+            Aspect::Attributes
+        };
+        self.alter(caller, &Operation::SetAttributes, aspect, None, Box::new(|handle| handle.change_metadata(change))).await?;
         self.share.changes.tell(&[Event::modified(&self.handle, filter)]);
         Ok(())
     }

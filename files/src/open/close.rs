@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use lease::{FileKey, Intent, OpenId, Operation};
+use lease::{FileKey, OpenId, Operation};
 use storage::{ChangedFolders, Handle};
 use tenure_boxed::boxed;
 
@@ -23,9 +23,6 @@ impl Open {
     pub async fn close(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
         if self.special.is_some() {
             return self.release(caller).await;
-        }
-        if self.has_marked_file && !self.deletes() {
-            Box::pin(self.void_own_mark(caller)).await;
         }
         if self.options.contains(CreateOptions::DELETE_ON_CLOSE) && !caller.service.table.writes_freely(self.id) {
             // Clients that cache a handle of the file close it, or learn of it, before this client hears that it is gone (smb2.lease.unlink).
@@ -150,8 +147,7 @@ impl Open {
                 caller.service.table.operate(caller.session, id, operation).await.ok();
             }
         }
-        let removal = self.unrecorded_removal(caller);
-        let closed = caller.service.close(caller.session, id, removal).await.map_err(Error::from);
+        let closed = caller.service.table.close(caller.session, id).await.map_err(Error::from);
         *may_stay = closed == Err(Error::Unavailable) && self.is_kept();
         let delete = closed?;
         if self.is_stream() && !delete {
@@ -171,14 +167,6 @@ impl Open {
             return if self.deletes() { Err(storage::Error::AccessDenied.into()) } else { Ok(()) };
         }
         self.delete_file(caller).await
-    }
-
-    /// The keyed removal that this close makes, if the open was early and so has sent no key.
-    fn unrecorded_removal(&self, caller: &mut Caller<'_>) -> Option<Intent> {
-        if !self.options.contains(CreateOptions::DELETE_ON_CLOSE) || caller.waiter.has_sent_key() {
-            return None;
-        }
-        caller.keyed_removal(&self.share, &self.handle).inspect(|_| caller.waiter.note_key_sent())
     }
 
     /// Deletes the file whose last open is closed.

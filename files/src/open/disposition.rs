@@ -40,12 +40,13 @@ impl Open {
             self.check_deletable(caller, even_read_only && self.access.contains(AccessMask::WRITE_ATTRIBUTES)).await?;
             self.share.prepare_deletion(caller, &self.handle).await?;
             caller.service.tell_looks_at(&self.key).await;
-            caller.note_deletion(&self.share, &self.handle)?;
+            if !caller.waiter.has_sent_key() {
+                caller.note_deletion(&self.share, &self.handle)?;
+            }
         }
         self.ask(caller, &if delete { self.before_deletion() } else { Operation::Dispose { delete } }).await?;
         self.set_deleting(delete);
         if delete {
-            caller.note_removal(&self.share, &self.handle.table_path());
             // The table has to know of the deletion, so that another node deletes the file if this
             // one is lost before the close. One of several hard links stays in that case.
             caller.service.record(caller.session, self.id).await.inspect_err(|_| caller.waiter.disconnect())?;

@@ -23,7 +23,7 @@ use crate::terms::AccessMask;
 const ANSWER_HOLDS: Duration = Duration::from_millis(500);
 
 /// A change of a file. The box keeps [`Open::attempt`] from being compiled for each closure.
-type BoxedChange<T> = Box<dyn FnOnce(&Handle) -> storage::Result<T> + Send>;
+pub(super) type BoxedChange<T> = Box<dyn FnOnce(&Handle) -> storage::Result<T> + Send>;
 
 /// How the service makes one change of a file.
 #[derive(Clone, Copy)]
@@ -106,10 +106,15 @@ impl Open {
         (operation, cost): (&Operation, Cost),
         change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
+        let asked = self.ask_before_change(caller, operation).await?;
+        self.make(caller, (operation, cost), asked, change).await
+    }
+
+    /// The first half of [`change`](Open::change).
+    pub(super) async fn ask_before_change(&self, caller: &mut Caller<'_>, operation: &Operation) -> Result<Instant> {
         // No client caches the right to attributes. Only the folder hears of them, when they are set.
         let is_free = *operation == Operation::SetAttributes && !caller.service.shares.has_quarantine();
-        let asked = if is_free { Instant::now() } else { self.ask(caller, operation).await? };
-        self.make(caller, (operation, cost), asked, change).await
+        if is_free { Ok(Instant::now()) } else { self.ask(caller, operation).await }
     }
 
     /// The second half of [`change`](Open::change), for a caller that has asked the table at this time.
@@ -153,7 +158,7 @@ impl Open {
     }
 
     /// Changes the file, and first asks again if the table's answer is too old. The outer error means that the file was not touched.
-    async fn attempt<T: Send + 'static>(
+    pub(super) async fn attempt<T: Send + 'static>(
         &self,
         caller: &mut Caller<'_>,
         ChangePlan { operation, cost, write_through }: ChangePlan<'_>,

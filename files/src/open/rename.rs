@@ -5,7 +5,7 @@ use std::sync::Arc;
 use identity::Token;
 use lease::{FileKey, Rejection};
 use storage::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty, PathNotFound};
-use storage::{Attributes, Case, Handle, Kind, Link, Relocation, SmbPath};
+use storage::{Attributes, Case, Found, Handle, Kind, Link, Name, Relocation, SmbPath};
 use tenure_boxed::boxed;
 
 use super::Open;
@@ -92,14 +92,8 @@ impl Open {
             };
             let is_denied = result == Err(Error::Rejected(Rejection::AccessDenied));
             if is_by_name && is_denied && caller.service.deletes(&self.key).await == Some(true) {
-                // After STATUS_ACCESS_DENIED, Linux would delete the rename's target and try again.
+                // For the program the old name is gone.
                 return Err(Error::Rejected(Rejection::DeletePending));
-            }
-            let is_linux = caller.waiter.repeating_client().is_some() && !caller.waiter.is_mac();
-            if is_linux && is_denied && planned.as_ref().is_some_and(|planned| planned.replaces.is_some()) {
-                // The target is open. Linux would delete it, and the rename would still fail,
-                // since the name stays until the last close.
-                return Err(Error::Rejected(Rejection::SharingViolation));
             }
             if let Some(result) = retry.finish(planned, result).await {
                 return result;
@@ -224,19 +218,40 @@ impl Open {
             Ok((from, looked))
         });
         let (from, looked) = looked.await?;
+        let is_by_path = !is_link && caller.waiter.request_key().is_some();
+        // Only the rules of POSIX let a folder give way, and they do not ignore case.
+        let is_exact_folder = |found: &Found| {
+            found.stat.kind == Kind::Directory && found.name.as_ref().map(Name::as_str) == path.file_name().map(Name::as_str)
+        };
+        let posix = is_by_path && looked.found.as_ref().is_some_and(|found| found.id != self.key.file && is_exact_folder(found));
         let replaces = match looked.found {
             None => None,
             // Another name, or another case of its own: nothing of anybody's goes.
             Some(found) if found.id == self.key.file && !is_link => None,
             Some(_) if !replace => return Err(Exists.into()),
             Some(found) if found.id == self.key.file => Some(found.id),
+            // Linux would delete the target itself, and lose it if the rename failed after that.
+            Some(found) if is_by_path && found.stat.kind == self.kind() => Some(found.id),
             // A directory gives way to nobody, and neither does a read-only file.
             Some(found) if found.stat.kind == Kind::Directory || found.stat.attributes.contains(Attributes::READONLY) => {
                 return Err(AccessDenied.into());
             }
             Some(found) => Some(found.id),
         };
-        Ok(Relocation { from, to: Link { folder: looked.parent, path: path.clone() }, replaces, posix: false })
+        Ok(Relocation { from, to: Link { folder: looked.parent, path: path.clone() }, replaces, posix })
+    }
+}
+
+impl Share {
+    /// True if an entry has this path of the share.
+    #[boxed]
+    pub async fn has_entry(self: &Arc<Self>, caller: &mut Caller<'_>, path: SmbPath) -> Result<bool> {
+        let (share, token, path) = (Arc::clone(self), Arc::clone(&caller.token), self.spelled(caller, path).await?);
+        let find = move || {
+            share.check_passing(&token, &path)?;
+            Ok(share.special_at(&path, Case::Ignored)?.is_some() || share.volume.lookup(&path)?.found.is_some())
+        };
+        Ok(caller.run(self, Cost::Long, find).await?)
     }
 }
 

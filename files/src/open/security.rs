@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lease::Operation;
+use lease::{Aspect, Operation};
 use storage::{Extra, Handle};
 use tenure_boxed::boxed;
 
@@ -147,7 +147,7 @@ impl Open {
             share.refuse_if_parent_of_bins(&token, handle)?;
             set(handle)
         };
-        self.change(caller, (&Operation::SetSecurity, Cost::Long), set).await?;
+        self.alter(caller, &Operation::SetSecurity, Aspect::Permissions, None, Box::new(set)).await?;
         self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::SECURITY)]);
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Sets the end and the allocation size of a file (MS-FSA 2.1.5.15.5, 2.1.5.15.1).
 
-use lease::Operation;
+use lease::{Aspect, Operation};
 use storage::{Handle, Kind};
 use tenure_boxed::boxed;
 
@@ -9,7 +9,6 @@ use super::write::{FILE_BYTES_MAX, check_end};
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::notify::Event;
-use crate::share::Cost;
 use crate::terms::AccessMask;
 
 /// What the host keeps for a file comes in pieces of so many bytes, as far as locks are concerned.
@@ -49,7 +48,7 @@ impl Open {
             return Err(storage::Error::InvalidParameter.into());
         }
         let operation = Operation::Resize { allocation: Some(bytes.next_multiple_of(UNIT_BYTES)) };
-        self.change(caller, (&operation, Cost::Long), move |handle| change(handle, bytes)).await?;
+        self.alter(caller, &operation, Aspect::Size, Some(bytes), Box::new(move |handle| change(handle, bytes))).await?;
         self.share.changes.tell(&[Event::written(&self.handle)]);
         Ok(())
     }

@@ -67,9 +67,7 @@ impl Inode {
     pub async fn create(&self, caller: &mut Caller<'_>, name: &Name, guarded: bool, request: OpenRequest) -> Result<Created> {
         self.check_writable(&caller.token)?;
         let disposition = if guarded { CreateDisposition::Create } else { CreateDisposition::OpenIf };
-        let intent = self.intend_making(caller, name).await?;
-        let created = self.open_entry(caller, name, request.wanted(SmbPath::default(), disposition)).await;
-        let created = self.settle_making(caller, intent, created)?;
+        let created = self.open_entry(caller, name, request.wanted(SmbPath::default(), disposition)).await?;
         let made = Inode {
             entry: Entry::File(Arc::clone(&created.open.handle)),
             lookup_metadata: None,

@@ -66,9 +66,7 @@ impl Inode {
         self.check_writable(&caller.token)?;
         let mut wanted = Wanted::new(SmbPath::default(), AccessMask::READ_ATTRIBUTES, CreateDisposition::Create);
         (wanted.options, wanted.posix) = (CreateOptions::DIRECTORY_FILE, Some(PosixOpen { mode, ..PosixOpen::default() }));
-        let intent = self.intend_making_if_free(caller, &name).await?;
-        let created = self.open_entry(caller, &name, wanted).await;
-        let open = self.settle_making(caller, intent, created)?.open;
+        let open = self.open_entry(caller, &name, wanted).await?.open;
         // A second lookup could fail, because another client may have moved either folder.
         let folder = Inode { is_of_open: false, ..open.inode() };
         open.release(caller).await?;

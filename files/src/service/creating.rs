@@ -4,19 +4,20 @@
 //! leases to break. One intent covers all files that the node makes in a folder, and stands for a moment after the last.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use lease::{FileId, FileKey, Folder, ForeignAccess, Intent, VolumeId};
+use lease::{FileId, FileKey, Folder, ForeignAccess, Intent, Settlement, VolumeId};
 use parking_lot::Mutex;
 use storage::{JustOpened, SmbPath};
+use tenure_sdk::StandingIntent;
 use tokio::sync::watch;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::{NamesMark, Service};
-use crate::caller::Departure;
+use crate::caller::{Caller, Departure};
 use crate::error::{Error, Result};
 use crate::share::Share;
 
@@ -55,10 +56,12 @@ pub(crate) struct Maker {
     has_reached_wrong_folder: AtomicBool,
     /// [`Maker::announce`] has returned true, so the file may exist even if the request has failed.
     may_have_made: AtomicBool,
-    /// The mark of the client, which the entry of its exclusive creation gets.
-    pub(crate) mark: std::sync::OnceLock<[u8; 16]>,
-    /// The entry that an earlier try of that creation has made.
-    pub(crate) adopted: std::sync::OnceLock<FileId>,
+    /// The mark for the new entry, if the request has to put it into the log first.
+    pub(crate) mark: OnceLock<[u8; 16]>,
+    /// The intent that has put it there.
+    intent: Mutex<Option<StandingIntent>>,
+    /// An earlier try of the request has made an entry with this mark.
+    pub(crate) mark_of_earlier_try: OnceLock<[u8; 16]>,
     /// The request has waited for this file, which looked unfinished. A user's sticky file never
     /// changes, so the request waits only once.
     pub(crate) awaited_file: Mutex<Option<FileId>>,
@@ -109,8 +112,9 @@ impl Maker {
             expected_folder,
             has_reached_wrong_folder: AtomicBool::new(false),
             may_have_made: AtomicBool::new(false),
-            mark: std::sync::OnceLock::new(),
-            adopted: std::sync::OnceLock::new(),
+            mark: OnceLock::new(),
+            intent: Mutex::default(),
+            mark_of_earlier_try: OnceLock::new(),
             awaited_file: Mutex::default(),
             earlier_lookup: Mutex::default(),
         })
@@ -141,7 +145,7 @@ impl Maker {
             let intent = self.service.announced(Folder { volume: self.volume, id: folder }, path);
             Use { folder, intent, is_awaited: false, _underway: self.service.changes.token() }
         });
-        known.is_awaited = *known.intent.answer.borrow() != Some(Ok(()));
+        known.is_awaited = *known.intent.answer.borrow() != Some(Ok(())) || self.unrecorded_mark().is_some();
         let may_make = !known.is_awaited && self.service.allows() && !self.departure.as_ref().is_some_and(Departure::has_begun);
         self.may_have_made.fetch_or(may_make, Relaxed);
         may_make
@@ -158,6 +162,30 @@ impl Maker {
         };
         let answer = answer.wait_for(Option::is_some).await.ok().and_then(|answer| *answer);
         answer.unwrap_or(Err(Error::Unavailable)).map(|()| true)
+    }
+
+    /// Like [`wait`](Maker::wait). It first puts the mark of the entry at this path into the log.
+    pub(crate) async fn record_and_wait(&self, caller: &mut Caller<'_>, path: &SmbPath) -> Result<bool> {
+        let folder = self.folder.lock().as_ref().filter(|known| known.is_awaited).map(|known| known.folder);
+        if let Some((id, mark)) = folder.zip(self.unrecorded_mark()) {
+            let intent = Intent::make_marked(Folder { volume: self.volume, id }, path.to_string().into(), mark);
+            let key = caller.waiter.request_key();
+            let (_, mut standing) = caller.intend(intent.with_key(key)).await?;
+            standing.note_begun();
+            *self.intent.lock() = Some(standing);
+        }
+        self.wait().await
+    }
+
+    fn unrecorded_mark(&self) -> Option<[u8; 16]> {
+        self.mark.get().copied().filter(|_| self.intent.lock().is_none())
+    }
+
+    /// Ends the intent for the mark, if the request has asked for one.
+    pub(crate) fn settle(&self, settlement: Settlement) {
+        if let Some(intent) = self.intent.lock().take() {
+            intent.settle(if self.may_have_made.load(Relaxed) { settlement } else { Settlement::NotDone });
+        }
     }
 }
 
@@ -189,12 +217,6 @@ impl Service {
             Arc::new(Announced { answer, used: Mutex::new(Instant::now()) })
         });
         Arc::clone(announced)
-    }
-
-    /// True if this node has just made an entry in the folder, or is about to.
-    pub(crate) fn makes_files_in(&self, folder: Folder) -> bool {
-        let first = FolderAtPath { folder, path: Arc::default() };
-        self.creating.0.lock().range(first..).next().is_some_and(|(announced, _)| announced.folder == folder)
     }
 
     fn end_if_idle(&self, folder: &FolderAtPath) -> bool {

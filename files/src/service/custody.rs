@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lease::{
-    Borrower, Command, FileKey, Folder, FolderStatus, ForeignAccess, Intent, NewName, OpenId, Outcome, Seal, SessionId,
-    StandingChange, State, VolumeId,
+    Borrower, FileKey, Folder, FolderStatus, ForeignAccess, NewName, OpenId, Seal, SessionId, StandingChange, State, VolumeId,
 };
 use storage::Kind;
 use tenure_sdk::{CallError, Opened};
@@ -141,27 +140,6 @@ impl Service {
         let server = self.table.id();
         let (index, is_free) = self.near.read(move |state| state.is_free_for(&file, server)).await?;
         is_free.then_some(index)
-    }
-
-    /// Closes an open. Returns whether the server has to delete the file.
-    ///
-    /// `removal` has the key under which a repeat has to find that deletion.
-    pub(crate) async fn close(&self, session: SessionId, open: OpenId, mut removal: Option<Intent>) -> Result<bool, CallError> {
-        // The folder must not be returned between the answer and the note.
-        let answer = self.table.with_custodian(|custodian, now| {
-            let answer = custodian.answer(&Command::Close { session, open }, now)?;
-            if let Some(removal) = removal.take_if(|_| answer == Outcome::Closed { delete: true }) {
-                custodian.note_unconfirmed(removal);
-            }
-            Some(answer)
-        });
-        if let Some(Outcome::Closed { delete }) = answer.flatten() {
-            return Ok(delete);
-        }
-        if let Some(removal) = removal {
-            self.note_deletion(removal)?;
-        }
-        self.table.close(session, open).await
     }
 
     /// Waits until all early answers on a volume are in the log, or their clients are dropped.

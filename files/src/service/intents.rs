@@ -7,8 +7,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use lease::{FileKey, Intent, IntentCommand, IntentCounts, NameChange, OpenId, RequestId, SessionId, VolumeId};
-use storage::Error::{AccessDenied, InvalidName, NotDirectory, NotFound, PathNotFound};
-use storage::{Handle, SmbPath, Volume};
+use storage::Error::{AccessDenied, Exists, InvalidName, NotDirectory, NotFound, PathNotFound};
+use storage::{Case, Extra, Handle, SmbPath, Volume};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -162,8 +162,12 @@ impl Service {
         for doubt in doubts {
             let Doubt { number, intent, .. } = &doubt;
             let number = *number;
-            match self.look_at_storage(&share, &doubt).await {
-                Ok(done) => told.extend(self.table.begin_intent_command(&IntentCommand::Resolve { number, done })),
+            let found = match intent.change {
+                NameChange::Alter(alteration) => self.resolve_alteration(&share, number, intent, alteration).await,
+                _ => self.look_at_storage(&share, &doubt).await.map(|done| IntentCommand::Resolve { number, done }),
+            };
+            match found {
+                Ok(command) => told.extend(self.table.begin_intent_command(&command)),
                 Err(error) => {
                     tracing::warn!(%intent, %error, "cannot find out whether a lost node has changed a name; trying again");
                 }
@@ -220,10 +224,22 @@ fn is_done(share: &Share, intent: &Intent) -> storage::Result<bool> {
     match &intent.change {
         _ if !intent.may_be_repeated() => is_renamed(share, intent),
         NameChange::Remove => Ok(!leads_to_it(&intent.path)?),
+        NameChange::MakeMarked(mark) => has_mark(&share.volume, &intent.path, *mark),
         NameChange::Link(name) => leads_to_it(&name.path),
         // The second test finds a special file.
         NameChange::Rename(name) => Ok(is_renamed(share, intent)? || leads_to_it(&name.path)? && !leads_to_it(&intent.path)?),
         NameChange::Create | NameChange::Make | _ => Ok(false),
+    }
+}
+
+/// True if a finished file or folder with this mark has the path.
+fn has_mark(volume: &Volume, path: &str, mark: [u8; 16]) -> storage::Result<bool> {
+    // The path has a short name for one that SMB cannot say, and only SMB's lookup finds that.
+    let case = if path.contains('~') { Case::Ignored } else { Case::Exact };
+    match SmbPath::parse(path).and_then(|path| volume.open_for_request(&path, case)) {
+        Ok(entry) => Ok(!entry.looked_unfinished() && entry.extra(Extra::Maker)? == mark),
+        Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied | Exists) => Ok(false),
+        Err(error) => Err(error),
     }
 }
 

@@ -27,6 +27,8 @@ pub(super) struct Actor {
     pub(super) nfs: bool,
     /// The features that the open has asked for, whatever the rule level.
     pub(super) features: Features,
+    /// The request is a compound of Linux or a Mac, for a program that expects POSIX.
+    pub(super) is_by_path: bool,
 }
 
 impl Actor {
@@ -34,7 +36,15 @@ impl Actor {
     pub(super) fn through(file: &File, open: &OpenRecord) -> Actor {
         let OpenRecord { id, parent, nfs, .. } = *open;
         let features = file.handle(id).map(Handle::features).unwrap_or_default();
-        Actor { open: Some(id), own: file.own_of(open), parent, parent_lease: open.parent_lease(), nfs, features }
+        Actor {
+            open: Some(id),
+            own: file.own_of(open),
+            parent,
+            parent_lease: open.parent_lease(),
+            nfs,
+            features,
+            is_by_path: false,
+        }
     }
 
     /// Who has none.
@@ -328,7 +338,8 @@ impl State {
         if streams.any(|stream| self.file(&stream).is_some_and(kept)) { Err(Rejection::SharingViolation) } else { Ok(()) }
     }
 
-    /// A file that goes because another takes its name must not be open, nor any stream of it (LS-066, LS-073).
+    /// A file that goes because another takes its name must not be open, nor any stream of it
+    /// (LS-066, LS-073). Linux and Macs may replace one whose opens share deletion.
     pub(super) fn demand_target(
         &self,
         demands: &mut Demands,
@@ -339,7 +350,13 @@ impl State {
         let Some(target) = replaces.filter(|target| *target != file.file) else { return Ok(()) };
         let streams: Vec<FileKey> = self.index().streams_of(directory(file, target)).collect();
         let streams = streams.iter().filter_map(|stream| self.file(stream));
-        for (target, hold) in streams.clone().flat_map(|target| self.posix_holds(target).map(move |hold| (target, hold))) {
+        let opens = streams.flat_map(|target| target.opens().iter().map(move |open| (target, open)));
+        let gives_way = |target: &File, open: &OpenRecord| {
+            actor.is_by_path && target.key().stream.is_none() && open.share.0 & Share::DELETE != 0 && !open.delete_on_close
+        };
+        // A client does not look a name up again while it may cache reads.
+        let staying = opens.clone().filter(|(target, open)| self.follows_posix(target, open.id) || gives_way(target, open));
+        for (target, hold) in staying.filter_map(|(target, open)| Some((target, target.hold(open.hold()?)?))) {
             // The client first closes the handles that it only caches.
             let reason = if hold.delays(Reason::Name) { Reason::Name } else { Reason::Overwrite };
             demands.ask(target, hold, reason);
@@ -347,11 +364,9 @@ impl State {
                 demands.wait_behind(target.key());
             }
         }
-        let opens = streams.flat_map(|target| target.opens().iter().map(move |open| (target, open)));
+        let blocks = |target, open| self.blocks_rename(target, open, actor) && !gives_way(target, open);
         // The holder of a delegation does not look the name up again.
-        demands.all_have_to_go(
-            opens.filter(|(target, open)| self.blocks_rename(target, open, actor) || target.delegated_by(open).is_some()),
-        )
+        demands.all_have_to_go(opens.filter(|(target, open)| blocks(target, open) || target.delegated_by(open).is_some()))
     }
 
     /// The client whose own opens below a directory do not block its rename.

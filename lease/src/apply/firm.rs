@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::Step;
 use super::open::parent_key;
 use crate::caching::Caching;
-use crate::command::{Access, Open};
+use crate::command::Open;
 use crate::custody::{Borrower, EarlyCommand, EarlyGrant, EarlyNames, Folder, SEALED_ID_BITS, Sealer};
 use crate::id::{ClientGuid, RequestId, ServerId};
 use crate::levels::{FIRM_CUSTODY_SINCE, STRANDED_OPENS_SINCE};
@@ -14,7 +14,6 @@ use crate::limits::{CLIENTS_PER_CUSTODY_MAX, DURABLE_TIMEOUT_MAX};
 use crate::mutation::Mutation;
 use crate::outcome::{Outcome, Rejection};
 use crate::state::{Answer, Firm, HoldId, State, folder_of};
-use crate::vocabulary::Features;
 
 impl State {
     /// The request after which a server could answer this open early. None if the server needs no
@@ -25,17 +24,12 @@ impl State {
         let server = borrower.server;
         let grant = self.firm_grant(self.grant_for_only_open(open)?)?;
         let request = self.borrow_request(folder, &open.name, open.may_change(), borrower);
-        let may_reclaim = self.has_to_name_reclaimer(&grant, server);
-        let may_repeat = self.has_to_name_repeater(&grant, server);
-        if !may_reclaim && !may_repeat {
+        if !self.has_to_name_client(&grant, server) {
             return request;
         }
         let can_name = match self.custody(folder) {
             Some(custody) => {
-                let has_room = |firm: &Firm| {
-                    (!may_reclaim || firm.clients.len() < CLIENTS_PER_CUSTODY_MAX)
-                        && (!may_repeat || firm.repeat_guard.clients.len() < CLIENTS_PER_CUSTODY_MAX)
-                };
+                let has_room = |firm: &Firm| firm.clients.len() < CLIENTS_PER_CUSTODY_MAX;
                 custody.server == server && custody.until.is_none() && custody.firm.as_ref().is_some_and(has_room)
             }
             None => request.is_some(),
@@ -45,31 +39,16 @@ impl State {
             path: folder_of(&open.name).into(),
             for_changes: open.may_change(),
             client: grant.client,
-            may_reclaim,
-            may_repeat,
+            may_reclaim: true,
+            may_repeat: false,
         })
     }
 
-    /// True if the server needs a `BorrowForClient` before it may give this grant.
-    pub(super) fn has_to_name_client(&self, grant: &EarlyGrant, server: ServerId) -> bool {
-        self.has_to_name_reclaimer(grant, server) || self.has_to_name_repeater(grant, server)
-    }
-
     /// True if the open could become an orphan, and its folder's custody does not name its client.
-    fn has_to_name_reclaimer(&self, grant: &EarlyGrant, server: ServerId) -> bool {
+    pub(super) fn has_to_name_client(&self, grant: &EarlyGrant, server: ServerId) -> bool {
         let firm = self.custody(grant.folder).and_then(|custody| custody.firm.as_ref());
         let is_named = firm.is_some_and(|firm| firm.clients.contains(&grant.client));
         grant.sealer.is_some() && self.strands_opens(server) && !is_named
-    }
-
-    /// True if Linux or a Mac opens the file to rename or remove it, and the folder's custody does
-    /// not name that client.
-    fn has_to_name_repeater(&self, grant: &EarlyGrant, server: ServerId) -> bool {
-        let firm = self.custody(grant.folder).and_then(|custody| custody.firm.as_ref());
-        let is_named = firm.is_some_and(|firm| firm.repeat_guard.clients.contains(&grant.client));
-        let takes_name = grant.open.access.0 & Access::DELETE != 0 && !grant.open.created;
-        let may_repeat = self.keeps_for_linux(grant.open.options) || Features::of_options(grant.open.options).may_be_repeated;
-        takes_name && may_repeat && self.strands_opens(server) && !is_named
     }
 
     /// Adapts a grant to firm custody. None if the open could break a lease on its folder, or if it

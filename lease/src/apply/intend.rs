@@ -7,7 +7,7 @@ use super::demand::{Actor, Demands, Taken, Taker};
 use super::park::Wait;
 use crate::id::RequestId;
 use crate::intent::{Intent, IntentCommand, NameChange};
-use crate::levels::{INTENTS_SINCE, OUTAGES_SINCE};
+use crate::levels::{ALL_CHANGES_KEYED_SINCE, INTENTS_SINCE, OUTAGES_SINCE};
 use crate::limits::INTENT_AWAITED;
 use crate::outcome::{Outcome, Rejection};
 use crate::promise::Subject;
@@ -71,6 +71,7 @@ impl Step<'_> {
         if intent.file.stream.is_some()
             || self.state.rule_level() < intent.rule_level()
             || intent.key.is_some() && intent.only_announces()
+            || intent.key.is_none() && intent.only_holds()
             || intent.special.is_some() && !matches!(intent.change, NameChange::Link(_))
             || !intent.through.map_or(Ok(true), is_its_open)?
         {
@@ -94,6 +95,10 @@ impl Step<'_> {
         }
         if let Some(number) = self.state.intent_before(intent) {
             return Err(Wait::for_intent(number));
+        }
+        if intent.only_holds() {
+            let room = self.state.make_room_for_intent(id.server);
+            return Ok(room.map(|()| self.add_intent(Some(id), Arc::clone(intent), Phase::Standing)).map(|()| Outcome::Clear));
         }
         let file = &intent.file;
         let by = match intent.through {
@@ -137,7 +142,6 @@ impl Step<'_> {
     pub(super) fn add_intent(&mut self, request: Option<RequestId>, intent: Arc<Intent>, phase: Phase) {
         let number = self.state.meta().breaks + 1;
         self.state.meta_mut().breaks = number;
-        self.state.reported.since_intent.get_or_insert(number);
         self.state.set_intent(number, Some(Granted { intent, request, phase, is_claimed: false }));
     }
 }
@@ -147,7 +151,8 @@ impl State {
     pub(super) fn actor_of(&self, intent: &Intent) -> Result<Actor, Rejection> {
         let actor = intent.through.map_or(Ok(Actor::without_open(None)), |(_, open)| self.actor(&intent.file, open))?;
         let of_client = intent.asked_by.zip(self.file(&intent.file)).map(|(asked, file)| file.own(Some(asked.client.guid()), None));
-        Ok(Actor { parent: Some(intent.folder), own: of_client.unwrap_or(actor.own), ..actor })
+        let is_by_path = intent.key.is_some() && intent.through.is_some() && self.rule_level() >= ALL_CHANGES_KEYED_SINCE;
+        Ok(Actor { parent: Some(intent.folder), own: of_client.unwrap_or(actor.own), is_by_path, ..actor })
     }
 
     fn subjects_of_intent(&self, intent: &Intent) -> Subjects {
@@ -173,6 +178,10 @@ impl State {
         let Some(name) = intent.new_name() else { return Ok(()) };
         if self.deletes(&intent.file) {
             return Err(Rejection::AccessDenied);
+        }
+        if matches!(intent.change, NameChange::Rename(_)) && self.is_being_deleted_by_path(&intent.file) {
+            // The deletion would follow the file to its new name, and both requests would succeed.
+            return Err(Rejection::BeingDeleted);
         }
         let mut in_the_way = [Some(name.folder), name.replaces].into_iter().flatten();
         let deleting = in_the_way.find_map(|id| self.file(&directory(&intent.file, id))?.deleting());

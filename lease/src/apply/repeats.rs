@@ -6,7 +6,7 @@ use super::Step;
 use crate::command::Open;
 use crate::custody::Folder;
 use crate::id::{ClientGuid, FileKey, RequestId};
-use crate::intent::{Intent, NameChange, RepeatCommand, RequestKey};
+use crate::intent::{Alteration, Intent, NameChange, RepeatCommand, RequestKey};
 use crate::levels::REQUEST_KEYS_SINCE;
 use crate::limits::CHANGE_KEPT;
 use crate::outcome::{Outcome, Rejection};
@@ -26,6 +26,7 @@ impl Step<'_> {
                 }
             }
             RepeatCommand::Take(key) => self.take_outcome(*key)?,
+            RepeatCommand::ResolveAsUncertain { number, value } => self.resolve_as_uncertain(*number, *value),
             RepeatCommand::Forget { slot } => {
                 for (number, granted) in self.records_in(*slot) {
                     self.forget_request(number, &granted);
@@ -91,6 +92,16 @@ impl Step<'_> {
         for (number, done) in noted.collect::<Vec<_>>() {
             self.state.set_intent(number, Some(done));
         }
+    }
+
+    /// Several servers may look at the storage. The first answer counts.
+    fn resolve_as_uncertain(&mut self, number: u64, value: u64) {
+        let Some(granted) = self.state.intent(number).filter(|granted| granted.is_doubted()).cloned() else { return };
+        let NameChange::Alter(alteration) = granted.intent.change else { return };
+        let change = NameChange::Alter(Alteration { value, is_uncertain: true, ..alteration });
+        let intent = Intent { change, ..Intent::clone(&granted.intent) };
+        self.state.set_intent(number, Some(Granted { intent: intent.into(), ..granted }));
+        self.resolve(number, true);
     }
 
     fn take_outcome(&mut self, key: RequestKey) -> Result<(), Rejection> {

@@ -58,7 +58,7 @@ impl Step<'_> {
             self.state.set_intent(number, Some(Granted { intent: Arc::clone(&intent), request, phase, is_claimed }));
         }
         self.wake_behind_intent(number);
-        if done && !intent.only_announces() {
+        if done && !intent.only_announces() && !intent.only_holds() {
             self.state.meta_mut().name_changes += 1;
             self.state.note_names_of(&intent);
         }

@@ -9,7 +9,6 @@ mod folders;
 mod order;
 mod private;
 mod record;
-mod unconfirmed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +20,6 @@ use self::firm::Unreported;
 use self::folders::{Borrowed, Recalls};
 use self::order::{Requests, Subject};
 use self::private::PrivateFiles;
-use self::unconfirmed::Unconfirmed;
 use super::{EarlyGrant, Folder};
 use crate::command::Command;
 use crate::id::{ClientGuid, ConnectionId, FileId, OpenId, Sequence, SessionId};
@@ -56,7 +54,6 @@ pub struct Custodian {
     /// True once the server has asked for firm custody of any folder.
     borrows_firmly: bool,
     unreported: Unreported,
-    unconfirmed: Unconfirmed,
     /// When the youngest request was sent that has its answer.
     heard: Duration,
     actions: Vec<CustodyAction>,

@@ -39,7 +39,7 @@ pub enum EarlyCommand {
         client: ClientGuid,
         /// The client will get durable opens. Other clients then wait a moment for its reclaims.
         may_reclaim: bool,
-        /// The client will rename or remove files, and repeats such a request by its path.
+        /// A node of rule level 27 will answer renames and removals of the client early.
         may_repeat: bool,
     },
     /// The server reports the changes of names that it has answered early.

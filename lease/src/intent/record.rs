@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use prost::Message;
 
-use super::{Intent, IntentCommand, NameChange, NewName, PlannedSpecial, RepeatCommand, RequestKey, Settlement};
+use super::{Alteration, Intent, IntentCommand, NameChange, NewName, PlannedSpecial, RepeatCommand, RequestKey, Settlement};
 use crate::id::{ClientGuid, FileId, FileKey, NfsClient, OpenId, Sequence, SessionId, VolumeId};
 use crate::nfs::NfsRequest;
 
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct IntentRecord {
-    /// 1 create, 2 rename, 3 link, 4 remove, 5 make.
+    /// 1 create, 2 rename, 3 link, 4 remove, 5 make, 6 make with a mark, 7 alter.
     #[prost(uint32, tag = "1")]
     change: u32,
     #[prost(uint64, tag = "2")]
@@ -35,6 +35,20 @@ pub(crate) struct IntentRecord {
     key: Option<KeyRecord>,
     #[prost(message, optional, tag = "12")]
     special: Option<SpecialRecord>,
+    #[prost(bytes = "vec", tag = "13")]
+    mark: Vec<u8>,
+    #[prost(message, optional, tag = "14")]
+    alteration: Option<AlterationRecord>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+struct AlterationRecord {
+    #[prost(int32, tag = "1")]
+    aspect: i32,
+    #[prost(fixed64, tag = "2")]
+    value: u64,
+    #[prost(bool, tag = "3")]
+    is_uncertain: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
@@ -92,7 +106,7 @@ struct NewNameRecord {
 #[derive(Clone, PartialEq, Eq, Message)]
 struct CommandRecord {
     /// 1 accept, 2 intend, 3 settle, 4 resolve, 5 keep at close, 6 note a deletion, 7 claim, 8
-    /// take, 9 forget, 10 note as done.
+    /// take, 9 forget, 10 note as done, 11 resolve as uncertain.
     #[prost(uint32, tag = "1")]
     kind: u32,
     #[prost(message, optional, tag = "2")]
@@ -107,6 +121,8 @@ struct CommandRecord {
     open: Option<OpenRecord>,
     #[prost(message, optional, tag = "6")]
     key: Option<KeyRecord>,
+    #[prost(fixed64, tag = "7")]
+    value: u64,
 }
 
 fn id_from(bytes: Vec<u8>) -> Option<FileId> {
@@ -132,6 +148,17 @@ impl SpecialRecord {
     fn into_plan(self) -> PlannedSpecial {
         let SpecialRecord { fingerprint, uid, gid, mode, name_changes } = self;
         PlannedSpecial { fingerprint, owners: uid.zip(gid), mode, name_changes }
+    }
+}
+
+impl AlterationRecord {
+    fn new(Alteration { aspect, value, is_uncertain }: Alteration) -> AlterationRecord {
+        AlterationRecord { aspect: aspect.into(), value, is_uncertain }
+    }
+
+    fn into_alteration(self) -> Option<Alteration> {
+        let AlterationRecord { aspect, value, is_uncertain } = self;
+        Some(Alteration { aspect: aspect.try_into().ok()?, value, is_uncertain })
     }
 }
 
@@ -163,7 +190,11 @@ impl IntentRecord {
                 NameChange::Link(_) => 3,
                 NameChange::Remove => 4,
                 NameChange::Make => 5,
+                NameChange::MakeMarked(_) => 6,
+                NameChange::Alter(_) => 7,
             },
+            mark: if let NameChange::MakeMarked(mark) = change { mark.to_vec() } else { Vec::new() },
+            alteration: if let NameChange::Alter(alteration) = change { Some(AlterationRecord::new(*alteration)) } else { None },
             volume: volume.get(),
             file: bytes(file),
             stream: stream.as_deref().map(str::to_owned),
@@ -184,8 +215,22 @@ impl IntentRecord {
 
     /// None if no version has written this record.
     pub(crate) fn into_intent(self) -> Option<Intent> {
-        let IntentRecord { change, volume, file, stream, path, folder, through, new_name, is_folder, asked_by, key, special } =
-            self;
+        let IntentRecord {
+            change,
+            volume,
+            file,
+            stream,
+            path,
+            folder,
+            through,
+            new_name,
+            is_folder,
+            asked_by,
+            key,
+            special,
+            mark,
+            alteration,
+        } = self;
         let name = |NewNameRecord { path, folder, replaces }| {
             let replaces = replaces.map_or(Some(None), |id| id_from(id).map(Some))?;
             Some(NewName { path: path.into(), folder: id_from(folder)?, replaces })
@@ -196,6 +241,8 @@ impl IntentRecord {
             (3, Some(new)) => NameChange::Link(name(new)?),
             (4, None) => NameChange::Remove,
             (5, None) => NameChange::Make,
+            (6, None) => NameChange::MakeMarked(mark.try_into().ok()?),
+            (7, None) => NameChange::Alter(alteration?.into_alteration()?),
             _ => return None,
         };
         let file = FileKey { volume: VolumeId::new(volume), file: id_from(file)?, stream: stream.map(Arc::from) };
@@ -236,6 +283,9 @@ impl IntentCommand {
             }
             IntentCommand::Repeat(RepeatCommand::Claim { slot }) => CommandRecord { kind: 7, of: *slot, ..empty },
             IntentCommand::Repeat(RepeatCommand::Take(key)) => CommandRecord { kind: 8, key: Some(KeyRecord::new(*key)), ..empty },
+            IntentCommand::Repeat(RepeatCommand::ResolveAsUncertain { number, value }) => {
+                CommandRecord { kind: 11, of: *number, value: *value, ..empty }
+            }
             IntentCommand::Repeat(RepeatCommand::Forget { slot }) => CommandRecord { kind: 9, of: *slot, ..empty },
         };
         record.encode_to_vec()
@@ -243,7 +293,7 @@ impl IntentCommand {
 
     /// None if this version does not know the command.
     pub fn from_bytes(bytes: &[u8]) -> Option<IntentCommand> {
-        let CommandRecord { kind, intent, of, done, open, key } = CommandRecord::decode(bytes).ok()?;
+        let CommandRecord { kind, intent, of, done, open, key, value } = CommandRecord::decode(bytes).ok()?;
         Some(match kind {
             1 => IntentCommand::Accept,
             2 => IntentCommand::Intend(Arc::new(intent?.into_intent()?)),
@@ -258,6 +308,7 @@ impl IntentCommand {
             8 => IntentCommand::Repeat(RepeatCommand::Take(key?.into_key()?)),
             9 => IntentCommand::Repeat(RepeatCommand::Forget { slot: of }),
             10 => IntentCommand::Repeat(RepeatCommand::NoteDone(Arc::new(intent?.into_intent()?))),
+            11 => IntentCommand::Repeat(RepeatCommand::ResolveAsUncertain { number: of, value }),
             _ => return None,
         })
     }

@@ -34,18 +34,4 @@ impl State {
             Phase::Young(_) | Phase::Standing | Phase::InDoubt(_) | Phase::Deleting(_) => AskedChange::InDoubt,
         })
     }
-
-    /// True while a server carries this request out, or has yet to finish it for a lost server.
-    #[doc(hidden)]
-    pub fn is_under_way(&self, request: NfsRequest) -> bool {
-        self.intents_of_request(request).any(|(_, granted)| granted.stands() || granted.holds_in_doubt())
-    }
-
-    /// True if this node has applied every log entry since the request's newest intent. Only then
-    /// does [`has_heard_of`](State::has_heard_of) know the files that other clients created since.
-    #[doc(hidden)]
-    pub fn has_followed(&self, request: NfsRequest) -> bool {
-        let newest = self.intents_of_request(request).last().map(|(number, _)| number);
-        newest.zip(self.reported.since_intent).is_some_and(|(number, since)| since <= number)
-    }
 }

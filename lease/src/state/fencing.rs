@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 use crate::command::{ForeignAccess, Open, Operation};
 use crate::fencing::{FencePhase, Fencing, Quarantine};
 use crate::id::{ConnectionId, FileId, FileKey, Incarnation, ServerId, SessionId};
-use crate::intent::Intent;
+use crate::intent::{Intent, NameChange};
 use crate::promise::Subject;
 use crate::snapshot::RecordOf;
 use crate::state::{File, Index, Keyed, Parked, State, Waiting};
@@ -70,7 +70,8 @@ impl Scope {
     }
 
     pub(crate) fn of_intent(intent: &Intent) -> Scopes {
-        let ids = intent.folders().chain([intent.file.file]).chain(intent.new_name().and_then(|name| name.replaces));
+        let folders = intent.folders().filter(|_| !matches!(intent.change, NameChange::Alter(_)));
+        let ids = folders.chain([intent.file.file]).chain(intent.new_name().and_then(|name| name.replaces));
         ids.map(|id| Scope::File(Subject { volume: intent.file.volume, id })).collect()
     }
 

@@ -72,8 +72,8 @@ pub(crate) enum Role {
     /// The intent holds its files until it is decided, on the volume with this key. No folder above
     /// those files is renamed.
     FixingPaths,
-    /// An intent makes a special file under the name with this stand-in.
-    MakingSpecial,
+    /// An intent makes a special file or a marked entry under the name with this stand-in.
+    Making,
 }
 
 /// The state of a lost server that was making files.
@@ -101,8 +101,6 @@ pub struct IntentCounts {
 pub(crate) struct Reported {
     order: VecDeque<u64>,
     files: BTreeSet<u64>,
-    /// The first intent that this node has seen granted. Earlier reports may be missing.
-    pub(crate) since_intent: Option<u64>,
 }
 
 fn hash_of(file: &FileKey, id: FileId) -> u64 {
@@ -111,6 +109,10 @@ fn hash_of(file: &FileKey, id: FileId) -> u64 {
 
 fn hash_of_volume(file: &FileKey) -> u64 {
     hash_of(file, FileId::default())
+}
+
+fn stand_in_for(open: &Open) -> Option<FileId> {
+    Some(Intent::id_of_name(open.parent?, &open.name))
 }
 
 /// True if a path lies below the folder with another.
@@ -172,6 +174,11 @@ impl Granted {
             roles.push((file.behind(), Role::Creating));
             return roles;
         }
+        if self.intent.only_holds() {
+            let role = if matches!(change, NameChange::Alter(_)) { Role::Held } else { Role::Making };
+            roles.extend([(file.behind(), role), (hash_of_volume(file), Role::FixingPaths)]);
+            return roles;
+        }
         roles.extend(self.intent.folders().map(|id| (hash_of(file, id), Role::Changing)));
         if self.request.is_some() {
             let files = [Some(file.clone()), self.intent.replaced()].into_iter().flatten();
@@ -179,16 +186,21 @@ impl Granted {
             let names = self.intent.folders().chain([file.file]).map(|id| Subject::names(Folder::beside(file, id)));
             roles.extend(names.map(|subject| (subject.file_key().behind(), Role::Unpromised)));
             roles.extend(self.intent.holds_until_decided().then(|| (hash_of_volume(file), Role::FixingPaths)));
-            roles.extend(self.intent.special.is_some().then(|| (file.behind(), Role::MakingSpecial)));
+            roles.extend(self.intent.special.is_some().then(|| (file.behind(), Role::Making)));
             let moves_paths = self.intent.is_folder && matches!(change, NameChange::Rename(_));
             roles.extend(moves_paths.then(|| (hash_of_volume(file), Role::MovingPaths)));
         }
         roles
     }
 
-    /// True if the intent changes the path by which this open has found its file.
+    /// True if the intent changes the file of this open, or the path by which it was found.
     fn moves(&self, open: &Open) -> bool {
-        let Intent { file, path, change, .. } = &*self.intent;
+        let Intent { file, path, change, key, .. } = &*self.intent;
+        if self.intent.only_holds() {
+            // The request itself may need an open before it ends its intent.
+            let is_own = open.created || key.is_some_and(|key| key.session == Some(open.session));
+            return !is_own && (open.file.file == file.file || stand_in_for(open) == Some(file.file));
+        }
         let held = [Some(file.file), self.intent.new_name().and_then(|name| name.replaces)];
         let is_held = |id: Option<FileId>| id.is_some() && held.contains(&id);
         let is_below = matches!(change, NameChange::Rename(_)) && lies_below(&open.name, path);
@@ -361,8 +373,9 @@ impl State {
         }
         let file = &open.file;
         let held = [Some(file.file), open.parent].into_iter().flatten().map(|id| (hash_of(file, id), Role::Held));
-        let mut near =
-            held.chain([(hash_of_volume(file), Role::MovingPaths)]).flat_map(|(hash, role)| self.intents_with(hash, role));
+        let near = held.chain([(hash_of_volume(file), Role::MovingPaths)]).flat_map(|(hash, role)| self.intents_with(hash, role));
+        let making = stand_in_for(open).into_iter().flat_map(|id| self.intents_with(hash_of(file, id), Role::Making));
+        let mut near = near.chain(making.filter(|(_, granted)| granted.intent.only_holds()));
         let leases_folder = !parked && open.directory && open.lease_context().is_some();
         let is_young = |(_, granted): &(u64, &Granted)| leases_folder && matches!(granted.phase, Phase::Young(_));
         let found = near.find(|(_, granted)| granted.moves(open));
@@ -378,9 +391,9 @@ impl State {
         holder.or_else(|| self.undecided_intent_below(intent)).map(|(number, _)| number)
     }
 
-    /// An undecided intent that makes a special file under one of this intent's names.
+    /// An undecided intent that makes an entry under one of this intent's names.
     pub(crate) fn special_intent_at(&self, intent: &Intent) -> Option<(u64, &Granted)> {
-        intent.ids_of_names().find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::MakingSpecial).next())
+        intent.ids_of_names().find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::Making).next())
     }
 
     /// An undecided change below the folder that this intent renames. If its server is lost,

@@ -1,15 +1,12 @@
-//! Guards a rename or a removal that a custodian may have answered early (docs/repeats.md).
-//!
-//! The table never hears of such a change if the custodian is lost. So it notes which clients may
-//! have asked for one, and which names others have changed since. The first change of such a client
-//! leaves those names alone, because it may be a repeat that was meant for an earlier file.
+//! The names that a custody of rule level 27 notes. No server reads them. They stay part of the
+//! table, because all nodes have to compute the same digest from a log of that level.
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::{Custody, Firm, Role, State};
+use super::{Custody, Firm, State};
 use crate::case::fold;
 use crate::custody::Folder;
-use crate::id::{ClientGuid, FileId, RequestId, ServerId, VolumeId};
+use crate::id::{ClientGuid, FileId, RequestId};
 use crate::levels::REQUEST_KEYS_SINCE;
 
 /// The most names in one of a guard's lists. Beyond it, every name counts as listed.
@@ -52,44 +49,6 @@ impl Custody {
 }
 
 impl State {
-    /// The folders in which the client's next rename or removal may repeat an early one that the
-    /// asking server does not know.
-    #[doc(hidden)]
-    pub fn guarded_folders(&self, client: ClientGuid, volume: VolumeId, asking: ServerId) -> Vec<Folder> {
-        let is_guarded = |custody: &Custody| {
-            let is_own = || custody.server == asking && self.is_current(custody.server, custody.incarnation);
-            custody.repeat_guard().is_some_and(|guard| guard.clients.contains(&client)) && !is_own()
-        };
-        self.custodies_on(volume).filter(|(_, custody)| is_guarded(custody)).map(|(folder, _)| folder).collect()
-    }
-
-    /// True if another server than the folder's custodian may have given this path to the file.
-    #[doc(hidden)]
-    pub fn was_given_by_other_server(&self, folder: Folder, file: FileId, path: &str) -> bool {
-        let Some(guard) = self.custody_record(folder).and_then(Custody::repeat_guard) else { return false };
-        is_listed(&guard.given_names, hash_of_entry(file, path))
-    }
-
-    /// True if another server than the folder's custodian has removed this path. None while an
-    /// intent may be removing it.
-    #[doc(hidden)]
-    pub fn was_removed_by_other_server(&self, folder: Folder, path: &str) -> Option<bool> {
-        let hash = hash_of_name(path);
-        let guard = self.custody_record(folder).and_then(Custody::repeat_guard);
-        if guard.is_some_and(|guard| is_listed(&guard.removed_names, hash)) {
-            return Some(true);
-        }
-        let mut changes = self.intents_with(folder.key().behind(), Role::Changing);
-        let is_undecided =
-            changes.any(|(_, granted)| granted.intent.folder == folder.id && hash_of_name(&granted.intent.path) == hash);
-        (!is_undecided).then_some(false)
-    }
-
-    /// True if the folder's custodian may have granted durable opens to this client early.
-    pub(crate) fn may_have_early_opens_of(&self, folder: Folder, client: ClientGuid) -> bool {
-        self.custody_record(folder).and_then(|custody| custody.firm.as_ref()).is_some_and(|firm| firm.clients.contains(&client))
-    }
-
     /// The folder's firm custody, unless the request comes from its custodian.
     fn firm_of_other_server(&self, request: RequestId, folder: Folder) -> Option<&Firm> {
         self.custody_record(folder).filter(|custody| !custody.is_of(request))?.firm.as_ref()
@@ -99,7 +58,7 @@ impl State {
     pub(crate) fn note_given_name(&mut self, request: RequestId, folder: Folder, file: FileId, path: &str) {
         let Some(firm) = self.firm_of_other_server(request, folder) else { return };
         let may_be_asked =
-            self.rule_level() >= REQUEST_KEYS_SINCE && !(firm.repeat_guard.clients.is_empty() && firm.clients.is_empty());
+            self.rule_level() == REQUEST_KEYS_SINCE && !(firm.repeat_guard.clients.is_empty() && firm.clients.is_empty());
         let hash = hash_of_entry(file, path);
         if may_be_asked && !is_listed(&firm.repeat_guard.given_names, hash) {
             self.edit_firm(folder, |firm| add_sorted(&mut firm.repeat_guard.given_names, hash));

@@ -1,11 +1,16 @@
 //! Finds the first try of a request that its client repeats (docs/repeats.md).
 
-use super::{Granted, Phase, Role, State};
+use std::sync::Arc;
+
+use super::{File, Granted, Phase, Role, State};
+use crate::id::FileKey;
 use crate::intent::{EarlierTry, Intent, NameChange, RequestKey};
+use crate::levels::ALL_CHANGES_KEYED_SINCE;
 use crate::outcome::Rejection;
 
 impl State {
-    /// The newest record that a request with this key repeats.
+    /// The record that a request with this key repeats. A request with several steps has a record
+    /// for each, and its repeat takes them in their order.
     pub(crate) fn repeated_by(&self, key: RequestKey) -> Option<(u64, &Granted)> {
         let is_repeated = |(_, granted): &(u64, &Granted)| {
             let Some(first) = granted.intent.key.filter(|first| first.client == key.client) else { return false };
@@ -14,7 +19,8 @@ impl State {
             // The end of the session has closed the request's open, so the mark was never set.
             is_resent && !matches!(granted.phase, Phase::Deleting(_))
         };
-        self.intents_with(key.hash, Role::Keyed).filter(is_repeated).last()
+        let mut records = self.intents_with(key.hash, Role::Keyed).filter(is_repeated);
+        if self.rule_level() >= ALL_CHANGES_KEYED_SINCE { records.next() } else { records.last() }
     }
 
     /// None if the request is new, or if its first try has changed nothing.
@@ -25,6 +31,24 @@ impl State {
         // server has deleted it.
         let awaits_deletion = granted.intent.change == NameChange::Remove && self.owes_deletion(&granted.intent.file);
         Some(if granted.is_only_kept() && !awaits_deletion { EarlierTry::Done } else { EarlierTry::Undecided })
+    }
+
+    /// The intent of the try that [`earlier_try`](State::earlier_try) reports.
+    pub fn intent_of_earlier_try(&self, key: RequestKey) -> Option<&Arc<Intent>> {
+        self.repeated_by(key).map(|(_, granted)| &granted.intent)
+    }
+
+    /// True if a client other than the intent's may write to its file. No intent holds that client.
+    pub fn has_rival_writer(&self, intent: &Intent) -> bool {
+        let mut opens = self.file(&intent.file).into_iter().flat_map(File::opens);
+        opens.any(|open| open.access.writes_data() && intent.key.is_none_or(|key| key.client != open.client))
+    }
+
+    /// True while a compound of Linux or a Mac is on its way to delete the file.
+    pub(crate) fn is_being_deleted_by_path(&self, file: &FileKey) -> bool {
+        let is_under_way =
+            |granted: &Granted| matches!(granted.phase, Phase::Deleting(_)) && self.check_session_of(&granted.intent).is_ok();
+        self.rule_level() >= ALL_CHANGES_KEYED_SINCE && self.intents_about(file).any(|(_, granted)| is_under_way(granted))
     }
 
     /// Refuses the request of an SMB session that has ended, because its client may have repeated

@@ -182,15 +182,3 @@ fn the_table_remembers_a_change_until_the_client_has_the_reply() {
         assert_eq!(world.state.change_for(request), None);
     }
 }
-
-#[test]
-fn a_node_that_has_loaded_its_table_does_not_claim_to_know_the_new_files_of_an_older_intent() {
-    let [before, after] = [1, 2].map(|client| NfsRequest::new(NfsClient::from_u128(client), 99));
-    let mut world = World::under(DELEGATIONS_SINCE);
-    let intent = world.standing(1, rename(7, None).asked_by(Some(before)));
-    assert!(world.state.has_followed(before));
-    world.restart();
-    world.act(1, IntentCommand::Settle { intent, settlement: Settlement::Done });
-    world.standing(2, rename(8, None).asked_by(Some(after)));
-    assert_eq!([before, after].map(|request| world.state.has_followed(request)), [false, true]);
-}

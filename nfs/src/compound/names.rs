@@ -7,7 +7,7 @@ use super::Compound;
 use super::data::{refused_acl, set_acl, to_set};
 use super::listing::not_folder;
 use crate::attributes::{Fattr, SIZE, change, fresh_change};
-use crate::entries::{NewEntry, name_of, stale};
+use crate::entries::{self, NewEntry, name_of, stale};
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
 
@@ -51,7 +51,7 @@ impl Compound {
         let entry = NewEntry { kind, target };
         entry.check()?;
         let initial_mode = initial_mode(caller, &folder, entry.file_type(), new.mode, attributes).await?;
-        let made = self.change.make(caller, &folder, name, entry, initial_mode).await?;
+        let made = entries::make(caller, &folder, name, entry, initial_mode).await?;
         made.set(caller, NewAttributes { mode: entry.later_mode(initial_mode), ..new }).await?;
         set_acl(caller, &made, attributes).await?;
         self.tell_change(before);
@@ -71,7 +71,7 @@ impl Compound {
     pub(super) async fn remove(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         let folder = self.folder(caller).await.map_err(not_folder)?;
         let before = change_of(caller, &folder).await?;
-        self.change.remove(caller, &folder, &name_of(name)?, None).await?;
+        entries::remove(caller, &folder, &name_of(name)?, None).await?;
         self.tell_change(before);
         Ok(())
     }
@@ -98,7 +98,7 @@ impl Compound {
     pub(super) async fn link(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         let (file, folder) = self.saved_and_folder(caller).await?;
         let before = change_of(caller, &folder).await?;
-        self.change.link(caller, &file, &folder, name_of(name)?).await?;
+        entries::link(caller, &file, &folder, name_of(name)?).await?;
         self.note_changed();
         self.tell_change(before);
         Ok(())
@@ -111,7 +111,7 @@ impl Compound {
         let new = name_of(new)?;
         let of_source = change_of(caller, &from).await?;
         let of_target = if to.id() == from.id() { of_source } else { change_of(caller, &to).await? };
-        let has_changed = self.change.rename(caller, &from, &old, &to, &new).await?;
+        let has_changed = entries::rename(caller, &from, &old, &to, &new).await?;
         for before in [of_source, of_target] {
             self.out.flag(false).u64(before).u64(if has_changed { fresh_change() } else { before });
         }

@@ -13,7 +13,7 @@ use super::places::Export;
 use crate::attributes::{SIZE, fresh_change};
 use crate::client::Client;
 use crate::decode::{self, Creation};
-use crate::entries::{name_of, regular};
+use crate::entries::{name_of, regular, was_made_before};
 use crate::life;
 use crate::state::{OpenKey, Other, Part, READ, StateId, WRITE, open_key};
 use crate::status::{Result, Status};
@@ -58,12 +58,10 @@ impl Compound {
     }
 
     pub(super) async fn open(&mut self, caller: &mut Caller<'_>, asked: decode::Open) -> Result<()> {
-        for tries in 0..OPEN_TRIES_MAX {
+        for _ in 0..OPEN_TRIES_MAX {
             match self.try_open(caller, &asked).await {
                 Ok(true) => return Ok(()),
                 Ok(false) => Status::STALE.when(asked.name.is_none())?,
-                // The client's previous node has cancelled the create and removed the file.
-                Err(Status::NOENT) if self.change.repeated.is_some() && tries == 0 => {}
                 Err(status) => return Err(status),
             }
         }
@@ -100,19 +98,18 @@ impl Compound {
         // The client must learn of an open that the table has granted.
         self.check_length(REPLY_BYTES)?;
         let (mut before, mut created) = (None, None);
-        let mut is_made_before = false;
         let mut inode = if let Some(name) = &asked.name {
             let (folder, name) = (self.folder(caller).await?, name_of(name)?);
-            if asked.create.as_ref().is_some_and(|how| !how.guarded) {
-                is_made_before = self.change.made_before(caller, &folder, &name, (FileType::File, &[])).await?.is_some();
-            }
+            let is_made_before = was_made_before(caller).await?;
             match (folder.look_for(caller, &name).await?, &asked.create) {
-                (Some(found), None | Some(Creation { guarded: false, .. })) => match regular(found)?.record(caller).await {
-                    Err(Error::File(FileError::NotFound)) => return Ok(false),
-                    recorded => recorded?,
-                },
+                (Some(found), None | Some(Creation { guarded: false, .. })) if !is_made_before => {
+                    match regular(found)?.record(caller).await {
+                        Err(Error::File(FileError::NotFound)) => return Ok(false),
+                        recorded => recorded?,
+                    }
+                }
                 // Linux would cache NOENT, and then no longer find `.snapshot`.
-                (None, None) => return Err(folder.snapshot_list(caller, &name).await?.map_or(Status::NOENT, |_| Status::ISDIR)),
+                (_, None) => return Err(folder.snapshot_list(caller, &name).await?.map_or(Status::NOENT, |_| Status::ISDIR)),
                 (found, Some(how)) => {
                     before = Some(change_of(caller, &folder).await?);
                     let initial_mode = initial_mode(caller, &folder, FileType::File, new.mode, &how.attributes).await?;
@@ -125,7 +122,7 @@ impl Compound {
             Status::INVAL.when(asked.create.is_some())?;
             self.regular(caller).await?
         };
-        let is_new = is_made_before || created.as_ref().is_some_and(|(_, is_new)| *is_new);
+        let is_new = created.as_ref().is_some_and(|(_, is_new)| *is_new);
         let part = match created {
             Some((part, _)) => part,
             None => match self.further_part(caller, &inode, &asked.owner, wanted).await {
@@ -154,7 +151,7 @@ impl Compound {
     async fn make(
         &self,
         caller: &mut Caller<'_>,
-        (folder, name, mut found): (&Inode, &Name, Option<Inode>),
+        (folder, name, found): (&Inode, &Name, Option<Inode>),
         (asked, how): (&decode::Open, &Creation),
         permissions: Option<u32>,
     ) -> Result<(Inode, Option<Part>, bool)> {
@@ -163,37 +160,16 @@ impl Compound {
         let own = |verifier: u64| {
             (u128::from(client.id.number >> 8) << 64 | u128::from(self.credential.tied_to_user(verifier))).to_be_bytes()
         };
-        let mut verifier = how.verifier.map(own);
-        let stored =
-            if let Some(found) = found.as_ref().filter(|_| verifier.is_some()) { found.verifier(caller).await? } else { None };
-        let mut is_own = stored.is_some() && stored == verifier;
-        if self.change.repeated.is_some() {
-            // The name was free at the first try, so that try created any file with this client's
-            // verifier.
-            let marked = found.clone().filter(|_| stored.is_some_and(|stored| stored[..8] == own(0)[..8]));
-            let made = if marked.is_some() {
-                marked
-            } else {
-                self.change.made_before(caller, folder, name, (FileType::File, &[])).await?
-            };
-            if let Some(made) = made {
-                made.set_verifier(caller, *verifier.get_or_insert_with(|| own(rand::random()))).await?;
-                is_own = true;
-            } else {
-                found = folder.look_for(caller, name).await?;
-            }
-        }
-        // Announce no intent to create an existing file: a retry would claim to have created it.
-        Status::EXIST.when(found.is_some() && !is_own)?;
+        let verifier = how.verifier.map(own);
+        // The lookup for an open would refuse a special file with another error.
+        Status::EXIST.when(found.as_ref().is_some_and(|found| found.file_type() != FileType::File))?;
         let name_of_open = client.states.lock().next_name(client.id, &asked.owner, None);
         let mut request = self.request(&client, name_of_open, wanted);
         (request.posix.mode, request.posix.verifier) = (permissions, verifier);
         let is_held = |found: &Inode| client.states.lock().serves(&open_key(found.key(), &asked.owner), wanted);
         let made = match (folder.create(caller, name, how.guarded, request).await, found) {
-            // The verifier fits, and the open of the client's first try is in the way.
+            // The file is the request's own, and the open of its first try is in the way.
             (Err(Error::Rejected(Rejection::SharingViolation)), Some(found)) if is_held(&found) => return Ok((found, None, true)),
-            // The node of the first try is removing the file that it has made.
-            (Err(Error::Rejected(Rejection::DeletePending)), _) if self.change.repeated.is_some() => return Err(Status::DELAY),
             (made, _) => made?,
         };
         let (inode, is_new) = (made.open.inode_in(&folder.share), made.action == CreateAction::Created || how.guarded);

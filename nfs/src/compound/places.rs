@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use files::posix::{FileType, Inode, InodeAttributes, SpecialKind};
@@ -104,7 +103,6 @@ impl Compound {
         Status::ACCESS.when(!self.is_exported(&slot.config()))?;
         let Some(served) = slot.served_now() else {
             // The client waits for storage that is away, as it would for the server.
-            self.client()?.repeats.lock().note_unserved(Instant::now());
             return Err(Status::DELAY);
         };
         self.client()?.shares.lock().insert(id);

@@ -26,6 +26,7 @@ pub(super) struct Patience {
     pub(super) credential: Arc<Credential>,
     pub(super) request: Option<NfsRequest>,
     pub(super) key: Option<RequestKey>,
+    pub(super) has_sent_key: bool,
     /// None once the table has granted it.
     pub(super) wish: Option<Wish>,
     /// The table may have an open that the node does not know. A new session reads all opens anew.
@@ -68,6 +69,10 @@ impl Waiter for Patience {
 
     fn request_key(&self) -> Option<RequestKey> {
         self.key
+    }
+
+    fn note_key_sent(&mut self) {
+        self.has_sent_key = true;
     }
 
     fn wanted_delegation(&self) -> Option<(CreateGuid, Delegation)> {

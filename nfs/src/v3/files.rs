@@ -11,12 +11,11 @@ use std::time::SystemTime;
 use files::budget::Memory;
 use files::posix::{FileType, Inode, InodeAttributes};
 use files::{Audited, Caller};
-use lease::NfsRequest;
 
 pub(crate) use self::decode::Request;
 use self::decode::{Action, Creation};
 use super::attributes;
-use super::serving::{Attempt, Incoming, Record, Task};
+use super::serving::{Attempt, Incoming, Task};
 use crate::entries::stale;
 use crate::onc;
 use crate::session::DATA_BYTES_MAX;
@@ -68,8 +67,8 @@ impl Request {
         let reply = shared.get_or_try_init(serve).await.cloned();
         if !is_first {
             replies.end(call.hash, shared);
-        } else if let Some(hash) = replies.keep(call.hash, shared, &machine.budget, self.record() != Record::None) {
-            call.life.service.forget_change(NfsRequest::new(call.request().client, hash));
+        } else if let Some(hash) = replies.keep(call.hash, shared, &machine.budget, self.has_key()) {
+            call.life.service.forget_request_later(hash);
         }
         reply
     }
@@ -80,11 +79,9 @@ impl Request {
         if call.peer.hurry.is_cancelled() {
             return true;
         }
-        match self.record() {
-            // The verifier of a guarded creation comes from the XID.
-            Record::None => matches!(self.action, Action::Create { how: Creation::Guarded(_), .. }),
-            Record::Creation | Record::Outcome => !matches!(call.life.service.change_for(call.request()).await, Ok(None)),
-        }
+        // The verifier of a guarded creation comes from the XID.
+        let has_verifier = matches!(self.action, Action::Create { how: Creation::Guarded(_), .. });
+        has_verifier || self.has_key() && call.life.service.knows_request(call.hash).await != Ok(false)
     }
 
     fn failure(&self, call: &Incoming, status: Status) -> Vec<u8> {
@@ -103,12 +100,8 @@ impl Task for Request {
         self.file.share().ok_or(Status::BADHANDLE)
     }
 
-    fn record(&self) -> Record {
-        if matches!(self.action, Action::Remove { .. } | Action::Rename { .. } | Action::Link { .. }) {
-            return Record::Outcome;
-        }
-        // A new regular file needs no record: it has the request's verifier, by which a repeat knows it.
-        if matches!(self.action, Action::Make { .. }) { Record::Creation } else { Record::None }
+    fn has_key(&self) -> bool {
+        self.action.changes() && !matches!(self.action, Action::Write { .. } | Action::Commit)
     }
 
     fn is_for_any_user(&self) -> bool {

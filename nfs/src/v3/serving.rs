@@ -35,17 +35,6 @@ pub(super) struct Incoming {
     pub(super) hash: u64,
 }
 
-/// The way in which the table remembers a request, so that it happens once.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Record {
-    /// A second try gives the same result anyway.
-    None,
-    /// A repeat finds the entry of the first try.
-    Creation,
-    /// A repeat takes the outcome, and touches no name.
-    Outcome,
-}
-
 /// A request on a share.
 pub(super) trait Task: Sync {
     type Output: Send;
@@ -53,8 +42,9 @@ pub(super) trait Task: Sync {
     /// The id of the share.
     fn share(&self) -> Result<u64>;
 
-    fn record(&self) -> Record {
-        Record::None
+    /// True if the table remembers the request's change, so that it happens once.
+    fn has_key(&self) -> bool {
+        false
     }
 
     /// True if `allow` and `deny` do not apply to this request. Root has to mount the share, and a
@@ -223,6 +213,10 @@ impl Incoming {
         let token = self.credential.token_on(&share, self.peer.client.ip()).await?;
         let session = self.life.session_of(machine).await?;
         machine.shares.lock().insert(id);
+        if task.has_key() {
+            // The hash covers the XID, so an equal request in the table can only be an earlier try.
+            self.life.service.claim_request(self.hash).await?;
+        }
         let request = self.request();
         let key = RequestKey { client: request.client.guid(), hash: request.hash, slot: request.hash, session: Some(session) };
         let mut waiter = AttemptWaiter {
@@ -230,8 +224,8 @@ impl Incoming {
             machine: Arc::clone(machine),
             cancel: cancel.clone(),
             departure: Departure { of_address: self.peer.hurry.clone(), of_client: machine.has_left.clone() },
-            request: (task.record() != Record::None).then_some(request),
-            key: (task.record() == Record::Outcome).then_some(key),
+            request: task.has_key().then_some(request),
+            key: task.has_key().then_some(key),
             audited: Vec::new(),
             no_room: None,
         };

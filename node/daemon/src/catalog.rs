@@ -12,7 +12,6 @@ mod members;
 mod new_share;
 mod plans;
 mod rates;
-mod repeats;
 pub(super) mod service;
 pub(super) mod traffic_history;
 

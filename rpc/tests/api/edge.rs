@@ -306,7 +306,6 @@ async fn reflection_lists_every_service() {
         "tenure.v1.NodeTaskService",
         "tenure.v1.PlanService",
         "tenure.v1.RateService",
-        "tenure.v1.RepeatService",
         "tenure.v1.ShareService",
         "tenure.v1.StorageService",
         "tenure.v1.TrafficService",

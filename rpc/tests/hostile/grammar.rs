@@ -42,7 +42,6 @@ pub(crate) fn grammar() -> &'static Grammar {
             // The node's program implements the services of these files, and `cluster-tests/tests/processes/bad_input` tries those.
             let is_of_this_crate = ![
                 "budget.proto",
-                "repeats.proto",
                 "catalog.proto",
                 "certificate.proto",
                 "console.proto",

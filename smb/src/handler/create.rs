@@ -9,7 +9,6 @@ mod respond;
 use std::sync::Arc;
 
 use files::{CreateAction, Created, Share};
-use tokio_util::sync::CancellationToken;
 
 use self::open::Refused;
 pub(super) use self::respond::without_file;
@@ -130,12 +129,6 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
     drop(loan);
     if created.action == CreateAction::Created && created.open.is_through_link() {
         tree.saving.note_made(&created.open.path());
-    }
-    if created.action == CreateAction::Created
-        && context.client_repeats_requests()
-        && let Some(voiding) = created.open.voiding_of_mark(&context.life.service)
-    {
-        context.after_delivery(CancellationToken::new(), voiding);
     }
     if created.action == CreateAction::Created && context.client_repeats_requests() && context.is_of_returned_client() {
         Box::pin(repeats::note_created(context, share, &request)).await;

@@ -17,6 +17,8 @@ use crate::wire::{Command, NtStatus};
 
 /// How often a request checks whether its client has reclaimed an orphan.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// A request fails after this time without that reclaim.
+const RECLAIM_AWAITED: Duration = Duration::from_secs(5);
 
 /// The future is boxed, because it calls the handlers again, and they may miss a second open.
 pub(super) fn answer<'a>(
@@ -85,8 +87,7 @@ async fn answer_without_loan(context: &mut Context, id: OpenId, seal: Option<Sea
         }
         // Only its reconnect can bring an orphan back, and Linux sends that right after its return.
         let may_be_reclaimed = seal.is_some() && context.header.command != Command::Close;
-        let tree = context.tree()?;
-        while may_be_reclaimed && session.open(id).is_none() && tree.repeats.contains(std::time::Instant::now()) {
+        while may_be_reclaimed && session.open(id).is_none() && context.begun.elapsed() < RECLAIM_AWAITED {
             context.cancel.run_until_cancelled(tokio::time::sleep(LOOK_EVERY)).await.ok_or(NtStatus::CANCELLED)?;
         }
     }

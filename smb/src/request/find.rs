@@ -78,10 +78,10 @@ impl Context {
         self.signer = signer.filter(|signer| self.header.flags.contains(HeaderFlags::SIGNED) && signer.verify(message));
     }
 
-    /// True if the [`next`](Context::next) request is as well protected as this one.
+    /// True if the next request is as well protected as this one.
     pub(crate) fn is_next_authentic(&self) -> bool {
         let is_signed =
-            || self.signer.as_ref().zip(self.next.as_ref()).is_some_and(|(signer, (_, message))| signer.verify(message));
+            || self.signer.as_ref().zip(self.following.first()).is_some_and(|(signer, (_, message))| signer.verify(message));
         self.compound.sealed.is_some() || !self.header.flags.contains(HeaderFlags::SIGNED) || is_signed()
     }
 

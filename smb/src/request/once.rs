@@ -1,15 +1,16 @@
-//! Gives the renames, links, removals and special files of Linux and macOS their keys, and ends the
-//! records of earlier ones (docs/repeats.md).
+//! Gives the changes that Linux and macOS ask for by path their keys, and ends the records of
+//! earlier ones (docs/repeats.md).
 //!
-//! Both lock a folder while they change a name there. So a request is a repeat if it is the first
-//! change in its folder after a reconnect, and equals the last one before.
+//! Both lock a folder while they change a name there, and a file while they change its attributes.
+//! So a request is a repeat if it is the first change of its folder or file after a reconnect, and
+//! equals the last one before.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use files::budget::{Charged, Kept};
-use files::{RepeatedChange, Share, SmbPath, SpecialFile, Waiter as _};
-use lease::RequestKey;
+use files::{Share, SmbPath, SpecialFile, Waiter as _};
+use lease::{Alteration, NameChange, RequestKey};
 use tenure_sdk::PendingCall;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64_with_seed};
@@ -17,10 +18,24 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64_with_seed};
 use super::Context;
 use crate::ntstatus::status;
 use crate::open::Open;
+use crate::session::ClientKind;
 use crate::wire::NtStatus;
+use crate::wire::create::{AccessMask, CreateDisposition, CreateRequest};
 
 /// The memory of the task that waits for the delivery of one reply.
 const SLOT_BYTES: usize = 1024;
+
+/// The change that a compound asks for. Its paths begin at the top of the share.
+#[derive(Debug)]
+pub(crate) enum Change {
+    /// An exclusive creation.
+    Creation(SmbPath),
+    Removal(SmbPath),
+    Rename(SmbPath, SmbPath),
+    Link(SmbPath, SmbPath),
+    /// Settings of the size or of attributes.
+    Alteration(SmbPath, Vec<Vec<u8>>),
+}
 
 /// The records that the requests of one frame have begun and ended.
 #[derive(Debug, Default)]
@@ -36,39 +51,72 @@ pub(super) struct Records {
 }
 
 impl Context {
-    /// True if the client repeats its requests after a failover, so its changes of names get keys.
-    pub(crate) fn client_repeats_requests(&self) -> bool {
-        self.repeating_client().is_some()
+    /// True for the kernel's client, whichever dialect it speaks.
+    pub(crate) fn is_linux(&self) -> bool {
+        let has_its_traits = self.session.as_ref().is_some_and(|session| session.client_traits.kind() == ClientKind::Linux);
+        self.connection.has_negotiated_posix() || has_its_traits && !self.is_mac()
     }
 
-    /// Begins the change that this compound asks for. True if an earlier try has made it.
-    pub(crate) async fn begin_change(&mut self, share: &Arc<Share>, change: &RepeatedChange) -> Result<bool, NtStatus> {
-        // The first path's folder gives the slot.
-        let (operation, paths) = match change {
-            RepeatedChange::Removal(path) => ("remove", vec![path]),
-            RepeatedChange::Rename(old, new) => ("rename", vec![old, new]),
-            RepeatedChange::Link(old, new) => ("link", vec![new, old]),
+    /// True if the client repeats its requests after a failover, so its changes get keys.
+    pub(crate) fn client_repeats_requests(&self) -> bool {
+        self.is_linux() || self.is_mac()
+    }
+
+    /// Begins the change that this compound asks for. True if an earlier try has done all its work.
+    pub(crate) async fn begin_change(&mut self, share: &Arc<Share>, change: &Change) -> Result<bool, NtStatus> {
+        let folder_of = |path: &SmbPath| path.parent().unwrap_or_default();
+        // The client has locked these files and folders. The first gives the slot.
+        let (words, locked) = match change {
+            Change::Creation(path) => (vec![path.to_string(), "create".to_owned()], vec![folder_of(path)]),
+            Change::Removal(path) => (vec![path.to_string(), "remove".to_owned()], vec![folder_of(path)]),
+            Change::Rename(old, new) => {
+                (vec![old.to_string(), new.to_string(), "rename".to_owned()], vec![folder_of(old), folder_of(new)])
+            }
+            Change::Link(old, new) => (vec![new.to_string(), old.to_string(), "link".to_owned()], vec![folder_of(new)]),
+            Change::Alteration(path, settings) => (vec![settings.concat().escape_ascii().to_string()], vec![path.clone()]),
         };
-        let slot = self.slot_of(share, paths[0])?;
-        self.give_key(slot, paths.iter().map(ToString::to_string).chain([operation.to_owned()]))?;
-        if self.is_of_returned_client() && share.counts_as_done(&mut self.caller()?, change).await.map_err(status)? {
-            return Ok(true);
-        }
-        let mut slots: Vec<u64> = paths.iter().map(|path| self.slot_of(share, path)).collect::<Result<_, _>>()?;
-        // A link changes only the folder of its new name.
-        slots.truncate(if matches!(change, RepeatedChange::Link(..)) { 1 } else { 2 });
+        let mut slots: Vec<u64> = locked.iter().map(|path| self.slot_of(share, path)).collect::<Result<_, _>>()?;
         slots.dedup();
+        self.give_key(slots[0], words)?;
+        if self.is_of_returned_client()
+            && let Some(is_done) = self.look_for_earlier_try(share, change).await?
+        {
+            return Ok(is_done);
+        }
         for slot in slots {
-            if self.session()?.slots.take(slot) || self.has_inherited_record(slot).await? {
+            // A special file has another key, so only its own request can judge an inherited record.
+            let judges_inherited = !matches!(change, Change::Creation(_)) || !self.is_followed_by_control();
+            if self.session()?.slots.take(slot) || judges_inherited && self.has_inherited_record(slot).await? {
                 self.end_record(slot)?;
             }
         }
         Ok(false)
     }
 
+    fn is_followed_by_control(&self) -> bool {
+        self.following.first().is_some_and(|(command, _)| *command == crate::wire::Command::Ioctl)
+    }
+
+    /// None for a new request. False if the repeat has to run, and finds its first try by itself.
+    async fn look_for_earlier_try(&mut self, share: &Share, change: &Change) -> Result<Option<bool>, NtStatus> {
+        let Some(key) = self.request_key() else { return Ok(None) };
+        let caller = &mut self.caller()?;
+        let settings = match change {
+            Change::Creation(_) => return Ok(caller.earlier_try(key).await.map_err(status)?.map(|_| false)),
+            Change::Alteration(_, settings) => settings,
+            Change::Removal(_) | Change::Rename(..) | Change::Link(..) => {
+                return Ok(share.was_done_before(caller).await.map_err(status)?.then_some(true));
+            }
+        };
+        let key = key.of_alterations();
+        let Some(first) = caller.earlier_try(key).await.map_err(status)? else { return Ok(None) };
+        let is_whole = settings.len() == 1 && matches!(first.change, NameChange::Alter(Alteration { is_uncertain: false, .. }));
+        Ok(Some(is_whole && caller.take_earlier_try(key).await.map_err(status)?.is_some()))
+    }
+
     /// Like [`begin_change`](Context::begin_change), for a new special file.
     pub(crate) async fn begin_special(&mut self, share: &Arc<Share>, path: &SmbPath, file: &SpecialFile) -> Result<bool, NtStatus> {
-        let slot = self.slot_of(share, path)?;
+        let slot = self.slot_of(share, &path.parent().unwrap_or_default())?;
         self.give_key(slot, [path.to_string(), file.target.escape_ascii().to_string(), "special".to_owned()])?;
         if self.is_of_returned_client() && share.was_done_before(&mut self.caller()?).await.map_err(status)? {
             return Ok(true);
@@ -86,18 +134,27 @@ impl Context {
         Ok(())
     }
 
-    /// Ends this session's record in the folder of an entry that the request may make. The end then
-    /// shares a log entry with the request.
-    pub(crate) fn begin_creation(&mut self, share: &Share, path: &SmbPath) -> Result<(), NtStatus> {
-        let slot = self.slot_of(share, path)?;
-        if self.session()?.slots.take(slot) { self.end_record(slot) } else { Ok(()) }
+    /// Ends this session's records that an open without a key outdates: in the folder of an entry
+    /// that it may make, and of a file that it may write. The end shares a log entry with the open.
+    pub(crate) fn begin_open(&mut self, share: &Share, path: &SmbPath, request: &CreateRequest<'_>) -> Result<(), NtStatus> {
+        let may_create = !matches!(request.disposition, Some(CreateDisposition::Open | CreateDisposition::Overwrite));
+        let writing = AccessMask::WRITE_DATA | AccessMask::APPEND_DATA | AccessMask::GENERIC_WRITE | AccessMask::GENERIC_ALL;
+        let folder = path.parent().filter(|_| may_create);
+        let file = request.desired_access.intersects(writing).then_some(path);
+        for outdated in folder.iter().chain(file) {
+            let slot = self.slot_of(share, outdated)?;
+            if self.session()?.slots.take(slot) {
+                self.end_record(slot)?;
+            }
+        }
+        Ok(())
     }
 
     /// Ends an earlier session's record in the folder of a new entry. That has to wait until the
     /// entry is made, because Linux opens an existing file without the folder's lock.
     pub(crate) async fn forget_inherited_record(&mut self, share: &Share, path: &SmbPath) -> Result<(), NtStatus> {
-        let slot = self.slot_of(share, path)?;
-        // A new special file has just put its own record into this slot, and that must stay.
+        let slot = self.slot_of(share, &path.parent().unwrap_or_default())?;
+        // A request with a key has just put its own record into this slot, and that must stay.
         if self.compound.records.recorded_slot != Some(slot) && self.has_inherited_record(slot).await? {
             self.end_record(slot)
         } else {
@@ -134,7 +191,7 @@ impl Context {
     }
 
     /// Runs a task once TCP has delivered this frame's responses, unless it is `needless` by then.
-    pub(crate) fn after_delivery(&mut self, needless: CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
+    fn after_delivery(&mut self, needless: CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
         let sent = CancellationToken::new();
         self.compound.records.unsent.push(sent.clone().drop_guard());
         let connection = Arc::clone(&self.connection);
@@ -155,16 +212,16 @@ impl Context {
     }
 
     fn end_record(&mut self, slot: u64) -> Result<(), NtStatus> {
-        self.compound.records.pending_forgets.extend(self.life.service.forget_request(slot).map_err(status)?);
+        self.compound.records.pending_forgets.push(self.life.service.forget_request(slot).map_err(status)?);
         Ok(())
     }
 
-    /// The slot of the folder that contains this path.
+    /// The slot of the file or folder with this path.
     fn slot_of(&self, share: &Share, path: &SmbPath) -> Result<u64, NtStatus> {
         let session = self.session()?;
-        let folder = lease::case::fold(&path.parent().unwrap_or_default().to_string());
+        let path = lease::case::fold(&path.to_string());
         let seed = xxh3_64_with_seed(&session.client.to_bytes(), share.config().share.get());
-        Ok(hash_of(seed, [session.user.to_string(), share.home().unwrap_or_default(), folder]))
+        Ok(hash_of(seed, [session.user.to_string(), share.home().unwrap_or_default(), path]))
     }
 }
 

@@ -55,9 +55,6 @@ impl Context {
         let (command, fault) = (self.header.command, fault(status));
         let took = (!matches!(command, Command::ChangeNotify | Command::Lock)).then_some(took);
         share.traffic().count(took, fault);
-        if let Some(tree) = self.tree.as_ref().filter(|_| took.is_some()) {
-            tree.repeats.extend_after(self.begun, status == NtStatus::FILE_NOT_AVAILABLE);
-        }
         if let Some((session, took)) = self.session.as_ref().zip(took) {
             session.usage.traffic.count(took, waits);
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use files::budget::Memory;
-use files::{LinkView, Open, Origin, Purpose, RepeatingClient, Share, SmbPath, TooManyWaiting, Waiter};
+use files::{LinkView, Open, Origin, Purpose, Share, SmbPath, TooManyWaiting, Waiter};
 use lease::OpenId;
 use tokio_util::sync::CancellationToken;
 
@@ -116,10 +116,8 @@ impl Waiter for Context {
         }
     }
 
-    fn repeating_client(&self) -> Option<RepeatingClient> {
-        let session = self.session.as_ref()?;
-        let repeats = self.connection.has_negotiated_posix() || self.is_mac();
-        repeats.then(|| RepeatingClient { guid: session.client, previous: session.previous.get().copied() })
+    fn may_repeat_unflagged(&self) -> bool {
+        self.client_repeats_requests() && self.is_of_returned_client()
     }
 
     fn request_key(&self) -> Option<lease::RequestKey> {

@@ -1,4 +1,4 @@
-//! The changes of names for which the table keeps a record until the client has the reply
+//! The changes for which the table keeps a record until the client has the reply
 //! (docs/repeats.md).
 
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::connection::Connection;
 
-/// Each slot stands for a folder. Its token ends the task that waits for the delivery of the last
+/// Each slot stands for a folder or a file. Its token ends the task that waits for the delivery of the last
 /// reply there.
 #[derive(Debug, Default)]
 pub(crate) struct Slots(Arc<Mutex<BTreeMap<u64, CancellationToken>>>);
@@ -38,7 +38,7 @@ impl Slots {
             let mut slots = slots.lock();
             if is_delivered && !superseded.is_cancelled() {
                 slots.remove(&slot);
-                forget(&service, slot);
+                service.forget_request_later(slot);
             }
         });
         unsent
@@ -53,13 +53,7 @@ impl Slots {
     pub(crate) fn forget_all(&self, service: &Service) {
         for (slot, superseded) in std::mem::take(&mut *self.0.lock()) {
             superseded.cancel();
-            forget(service, slot);
+            service.forget_request_later(slot);
         }
-    }
-}
-
-fn forget(service: &Service, slot: u64) {
-    if let Err(error) = service.forget_request(slot) {
-        tracing::debug!(%error, "cannot end the record of a change; the table ends it within minutes");
     }
 }

@@ -9,6 +9,7 @@ use tenure_sdk::Opened;
 
 use crate::caller::Caller;
 use crate::create::Wanted;
+use crate::create::wanted::OF_LINUX;
 use crate::error::Result;
 use crate::extended;
 use crate::open::Open;
@@ -57,7 +58,9 @@ impl Wanted {
 }
 
 fn prepare_file(handle: &Handle, wanted: &Wanted, made: bool, look: Option<&FirstLook>) -> storage::Result<Option<Stat>> {
-    let (overwrite, persistent) = (!made && wanted.overwrites(), wanted.persistent().is_some() && !wanted.gets_mark());
+    let overwrite = !made && wanted.overwrites();
+    // The file of Linux keeps its mark, because each try has a new CreateGuid.
+    let persistent = wanted.persistent().is_some() && !wanted.options.contains(OF_LINUX);
     if (made || overwrite) && handle.stream_name().is_some() {
         // The answer shows the attributes of the stream's file (MS-FSA 2.1.5.1.2).
         handle.set_archive().or_else(|error| if error == storage::Error::NotFound { Ok(()) } else { Err(error) })?;

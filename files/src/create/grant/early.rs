@@ -31,8 +31,11 @@ pub(in crate::create) async fn open(
     // by then, so an open through a link cannot be reclaimed.
     let could_reclaim = could_reclaim_rights && could_reclaim_sharing && !wanted.options.intersects(THROUGH_LINK);
     let answers_early = share.config().answers_early();
+    // A repeat of the request has to find its change in the log.
+    let may_be_repeated =
+        !target.made && (caller.waiter.request_key().is_some() || wanted.overwrites() && wanted.durable.is_some());
     // Another name of a linked file may lie in a folder that this node does not have.
-    if !answers_early || target.linked || wanted.is_of_nfs() || wanted.durable.is_some() && !could_reclaim {
+    if !answers_early || may_be_repeated || target.linked || wanted.is_of_nfs() || wanted.durable.is_some() && !could_reclaim {
         return None;
     }
     caller.waiter.note_granted(None);

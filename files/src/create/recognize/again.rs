@@ -247,8 +247,6 @@ pub(in crate::create) async fn serve_again(
     }
     let mut open = Open::new(id, share, handle, access, options).with_reader(reader);
     (open.lease, open.create_guid, open.seal) = (lease.map(|lease| lease.key), create_guid, seal);
-    let is_new_file = before.action == lease::CreateAction::Created && open.kind() == storage::Kind::File;
-    open.has_marked_file = is_new_file && options.contains(OF_LINUX) && known.0.size == 0;
     open.note_position(before.position);
     caller.hold(&open);
     if durable.is_some() {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use lease::{Folder, OplockLevel, Rejection};
+use lease::OplockLevel;
 use storage::Error::{Busy, Exhausted, NotDirectory, NotFound, PathNotFound, Unavailable};
 use storage::{Handle, Stat};
 use tenure_sdk::Opened;
@@ -15,9 +15,11 @@ use super::again::{Regranted, serve_again};
 use crate::caller::Caller;
 use crate::create::finish::{prepare, withdraw};
 use crate::create::grant::ask;
+use crate::create::wanted::OF_LINUX;
 use crate::create::{Created, Wanted};
 use crate::error::{Error, Result};
 use crate::notify::Event;
+use crate::once::refuse_repeat;
 use crate::open::Open;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateAction, CreateDisposition, ShareAccess};
@@ -101,7 +103,7 @@ async fn finish_first_request(
     if !made && !has_requested_name(caller, wanted, open).await? {
         // An empty file needs no truncation, so the overwrite counts as done before the rename.
         // Starting again would also empty the file that has the name now.
-        return Ok((stat.size == 0).then_some(*stat));
+        return if stat.size == 0 { Ok(Some(*stat)) } else { Err(refuse_repeat(&open.share, &wanted.path)) };
     }
     // A fence marks the lost node's handles as damaged, and those cannot empty a file.
     if !made && open.check_earlier_writes(caller).await.is_err() {
@@ -115,31 +117,23 @@ async fn finish_first_request(
 
 /// Refuses the replay of an overwrite whose first try may have emptied another file. The client has
 /// lost the open of that try, so no answer could give it that file.
-pub(in crate::create) async fn refuse_second_overwrite(caller: &Caller<'_>, wanted: &Wanted, open: &Open) -> Result<()> {
-    let Some(guid) = wanted.create_guid() else { return Ok(()) };
-    let has_returned = caller.waiter.repeating_client().is_some_and(|client| client.previous.is_some());
-    let is_flagged = wanted.replay;
-    // A Mac repeats a CREATE without the replay flag.
-    if !(is_flagged || has_returned && caller.waiter.is_mac()) {
+pub(in crate::create) async fn refuse_second_overwrite(caller: &mut Caller<'_>, wanted: &Wanted, open: &Open) -> Result<()> {
+    if !wanted.replay && !caller.waiter.may_repeat_unflagged() {
         return Ok(());
     }
-    let session = caller.session;
-    let folder = Folder::beside(&open.key, open.handle.parent());
-    let file = open.key.file;
-    let path = open.handle.path().base().to_string();
-    let is_second_file = move |state: &lease::State| {
-        state.has_overwritten_other_file(session, guid, file)
-            || is_flagged && state.may_have_overwritten_early(session, folder, file, &path)
+    let (session, file) = (caller.session, open.key.clone());
+    let is_second = if wanted.options.contains(OF_LINUX) {
+        let path = open.handle.table_path();
+        let lost = caller.service.read_table(move |state| state.lost_overwrite_at(session, file.volume, &path)).await?;
+        let Some(slot) = lost else { return Ok(()) };
+        // The program's next attempt is certainly a new request.
+        caller.service.forget_request(slot)?.finish_now().await?;
+        open.stat(caller).await?.size > 0
+    } else {
+        let Some(guid) = wanted.create_guid() else { return Ok(()) };
+        caller.service.read_table(move |state| state.has_overwritten_other_file(session, guid, file.file)).await?
     };
-    if !caller.service.read_table(is_second_file).await? {
-        return Ok(());
-    }
-    tracing::warn!(
-        share = open.share.config().name,
-        path = %open.handle.path(),
-        "refused a replayed overwrite: another client has put a new file under this name since the first try"
-    );
-    Err(Error::Rejected(Rejection::SharingViolation))
+    if is_second { Err(refuse_repeat(&open.share, &wanted.path)) } else { Ok(()) }
 }
 
 /// True if the client gets this open of an existing file even if the file has another name by now.

@@ -139,7 +139,6 @@ impl Custodian {
         if matches!(self.folders.get(&folder), Some(Borrowed::Recalled)) && recorded() && !is_borrowing() {
             self.folders.insert(folder, Borrowed::Returning);
             self.unreported.is_due = true;
-            self.unconfirmed.make_due(folder);
             self.ask(Command::Custody(CustodyCommand::Return(folder)));
         }
     }

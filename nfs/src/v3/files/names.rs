@@ -2,12 +2,11 @@
 
 use files::posix::{FileType, Inode, NewAttributes, SpecialKind};
 use files::{Error, FileError, Kind, Name, Permissions};
-use lease::Rejection;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::Reply;
 use super::decode::Creation;
-use crate::entries::{Change, NewEntry, name_of};
+use crate::entries::{self, NewEntry, name_of};
 use crate::handle::FileHandle;
 use crate::status::{Result, Status};
 use crate::v3::attributes::{Settings, encoded_handle};
@@ -60,12 +59,13 @@ impl Reply<'_, '_, '_> {
                 Settings { size: None, others: NewAttributes { mode, ..NewAttributes::default() } }
             }
         };
-        let takes_existing = matches!(how, Creation::Unchecked(_));
-        if let Some(found) = folder.look_for(self.caller, &name).await?
-            && found.verifier(self.caller).await? != Some(mark)
-        {
-            Status::EXIST.when(!takes_existing || found.file_type() != FileType::File)?;
-            return self.take_existing(found, &folder, settings.size).await;
+        let is_made_before = entries::was_made_before(self.caller).await?;
+        let takes_existing = matches!(how, Creation::Unchecked(_)) && !is_made_before;
+        if let Some(found) = folder.look_for(self.caller, &name).await? {
+            Status::EXIST.when(found.file_type() != FileType::File)?;
+            if takes_existing {
+                return self.take_existing(found, &folder, settings.size).await;
+            }
         }
         let mut request = Use::Writing.request();
         request.posix.mode = settings.others.mode;
@@ -73,10 +73,6 @@ impl Reply<'_, '_, '_> {
         let open = match folder.create(self.caller, &name, true, request).await {
             // Another client has made the file since the lookup, and the next try takes it.
             Err(Error::File(FileError::Exists)) if takes_existing => return Err(Status::DELAY),
-            // The node of the first try is removing the file that it has made.
-            Err(Error::Rejected(Rejection::DeletePending)) if folder.look_for(self.caller, &name).await?.is_some() => {
-                return Err(Status::DELAY);
-            }
             created => created?.open,
         };
         let open = self.attempt.keep_open(&open.key.clone(), open);
@@ -113,25 +109,16 @@ impl Reply<'_, '_, '_> {
         let name = new_name(name)?;
         let entry = NewEntry { kind, target };
         entry.check()?;
-        let request = self.attempt.call.request();
-        let change = Change { repeated: self.caller.service.change_for(request).await?.map(|_| request) };
         // The client has applied its umask already.
         let initial_mode = folder.mode_for_new(self.caller, entry.file_type(), settings.others.mode, 0).await?;
-        let made = change.make(self.caller, &folder, name, entry, initial_mode).await?;
+        let made = entries::make(self.caller, &folder, name, entry, initial_mode).await?;
         made.set(self.caller, NewAttributes { mode: entry.later_mode(initial_mode), ..settings.others }).await?;
         self.append_made(&made, &folder).await
     }
 
-    /// Lets the request take the outcome of a first try. Its hash covers the XID, so an equal
-    /// request in the table can only be that.
-    async fn claim_outcome(&mut self) -> Result<Change> {
-        self.caller.service.claim_request(self.attempt.call.hash).await?;
-        Ok(Change::default())
-    }
-
     pub(super) async fn remove(&mut self, folder: FileHandle, name: &[u8], kind: Kind) -> Result<()> {
         let folder = self.changed_folder(folder).await?;
-        self.claim_outcome().await?.remove(self.caller, &folder, &name_of(name)?, Some(kind)).await?;
+        entries::remove(self.caller, &folder, &name_of(name)?, Some(kind)).await?;
         self.append_wcc_data(&folder).await;
         Ok(())
     }
@@ -139,7 +126,7 @@ impl Reply<'_, '_, '_> {
     pub(super) async fn rename(&mut self, from: FileHandle, old: &[u8], to: FileHandle, new: &[u8]) -> Result<()> {
         let source = self.changed_folder(from).await?;
         let target = if to == from { source.clone() } else { self.changed_folder(to).await? };
-        self.claim_outcome().await?.rename(self.caller, &source, &name_of(old)?, &target, &name_of(new)?).await?;
+        entries::rename(self.caller, &source, &name_of(old)?, &target, &name_of(new)?).await?;
         let first = self.out.len();
         self.append_wcc_data(&source).await;
         if to == from {
@@ -153,7 +140,7 @@ impl Reply<'_, '_, '_> {
     pub(super) async fn link(&mut self, file: FileHandle, folder: FileHandle, name: &[u8]) -> Result<()> {
         let file = self.attempt.inode(self.caller, file).await?;
         let folder = self.changed_folder(folder).await?;
-        self.claim_outcome().await?.link(self.caller, &file, &folder, new_name(name)?).await?;
+        entries::link(self.caller, &file, &folder, new_name(name)?).await?;
         self.append_fresh_attributes(&file).await;
         self.append_wcc_data(&folder).await;
         Ok(())

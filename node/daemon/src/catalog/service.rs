@@ -20,7 +20,6 @@ use rpc::proto::v1::netlogon_service_server::NetlogonServiceServer;
 use rpc::proto::v1::node_task_service_server::NodeTaskServiceServer;
 use rpc::proto::v1::plan_service_server::PlanServiceServer;
 use rpc::proto::v1::rate_service_server::RateServiceServer;
-use rpc::proto::v1::repeat_service_server::RepeatServiceServer;
 use rpc::proto::v1::traffic_service_server::TrafficServiceServer;
 use rpc::proto::v1::trust_service_server::TrustServiceServer;
 use rpc::tls::Role;
@@ -56,7 +55,6 @@ impl CatalogNode {
             .add_service(RateServiceServer::new(service.clone()))
             .add_service(BudgetServiceServer::new(service.clone()))
             .add_service(TrustServiceServer::new(service.clone()))
-            .add_service(RepeatServiceServer::new(service.clone()))
             .add_service(TrafficServiceServer::new(service.clone()))
             .add_service(FileServerServiceServer::new(service))
     }

@@ -23,7 +23,6 @@ use crate::proto::v1::netlogon_service_client::NetlogonServiceClient;
 use crate::proto::v1::node_task_service_client::NodeTaskServiceClient;
 use crate::proto::v1::plan_service_client::PlanServiceClient;
 use crate::proto::v1::rate_service_client::RateServiceClient;
-use crate::proto::v1::repeat_service_client::RepeatServiceClient;
 use crate::proto::v1::storage_service_client::StorageServiceClient;
 use crate::proto::v1::traffic_service_client::TrafficServiceClient;
 use crate::proto::v1::trust_service_client::TrustServiceClient;
@@ -167,13 +166,6 @@ impl Admin {
         /// Returns one node's recent use of the shares' rate limits. Only nodes may call it.
         #[doc(hidden)]
         report_rates(ReportRatesRequest) -> ReportRatesResponse;
-    }
-
-    calls! { RepeatServiceClient:
-        /// Returns the changes of names that one node's clients have lately made. Only nodes may
-        /// make this call.
-        #[doc(hidden)]
-        find_name_changes(FindNameChangesRequest) -> FindNameChangesResponse;
     }
 
     calls! { BudgetServiceClient:

@@ -80,6 +80,11 @@ impl StandingIntent {
     pub fn settle(mut self, settlement: Settlement) {
         self.settlement = settlement;
     }
+
+    /// Notes that the change begins. From here on, dropping the intent leaves it in doubt.
+    pub fn note_begun(&mut self) {
+        self.settlement = Settlement::Unknown;
+    }
 }
 
 impl Drop for StandingIntent {

@@ -2,12 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use lease::{Action, Command, CustodyAction, IntentCommand, Outcome, Rejection, RepeatCommand, Sequence};
+use lease::{Action, Command, CustodyAction, Outcome, Rejection, Sequence};
 
 use super::{Asker, Ended, Session};
 use crate::convert::{action_from, command_from, command_to, early_command_to, newer_action_from};
 use crate::outgoing::Outgoing;
-use crate::proto::v1::action_request::Command as ActionWire;
 use crate::{Evicted, Notice};
 
 impl Session {
@@ -41,13 +40,8 @@ impl Session {
         if self.custody_at.take_if(|at| *at <= Instant::now()).is_some() {
             self.custodian.with(lease::Custodian::tick);
         }
-        let take =
-            |custodian: &mut lease::Custodian, _| (custodian.take_due_changes(), custodian.take_report(), custodian.actions());
-        while let Some((changes, report, actions)) = self.custodian.with(take) {
-            for change in changes {
-                let record = IntentCommand::Repeat(RepeatCommand::NoteDone(change));
-                self.ask(Outgoing::Action(ActionWire::AboutRepeat(record.to_bytes())), Asker::Nobody);
-            }
+        let take = |custodian: &mut lease::Custodian, _| (custodian.take_report(), custodian.actions());
+        while let Some((report, actions)) = self.custodian.with(take) {
             if let Some(report) = report.map(early_command_to) {
                 self.ask(Outgoing::Action(report), Asker::Nobody);
             } else if actions.is_empty() {

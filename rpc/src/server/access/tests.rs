@@ -44,7 +44,6 @@ const TABLE: &str = "
     tenure.v1.AdminService/WatchEvents                     admin viewer
     tenure.v1.AdminService/WhoHasFile                      admin viewer
     tenure.v1.BudgetService/ReportTableUse                 node
-    tenure.v1.RepeatService/FindNameChanges                node
     tenure.v1.CatalogService/ChangeCatalog                 admin
     tenure.v1.CatalogService/CreateToken                   admin
     tenure.v1.CatalogService/ExportCatalog                 admin viewer
@@ -186,7 +185,6 @@ fn beside_a_listener_of_operators_the_other_one_changes_nothing_for_them() {
             | "tenure.v1.MemberService"
             | "tenure.v1.RateService"
             | "tenure.v1.BudgetService"
-            | "tenure.v1.RepeatService"
             | "tenure.v1.TrustService"
             | "tenure.v1.StorageService"
             | "tenure.v1.ChangeService"

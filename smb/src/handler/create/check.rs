@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use files::{Attributes, SmbPath, Waiter as _, Wanted};
+use files::{Attributes, SmbPath, Wanted};
 use lease::{AppInstance, AppInstanceVersion, DurableRequest, LeaseRequest, OPLOCK_LEVEL_LEASE, OplockLevel};
 
 use crate::handler::{extended, malformed, names};
@@ -76,13 +76,7 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
 
 /// Adds the POSIX extensions and the habits of Linux to an open, as far as its client has them.
 pub(super) fn with_client_traits(wanted: Wanted, context: &Context, request: &CreateRequest<'_>) -> Result<Wanted, NtStatus> {
-    let wanted = if is_of_linux(context, request) {
-        wanted.of_linux()
-    } else if wanted.durable.is_none() && context.repeating_client().is_some() {
-        wanted.repeated_by_path()
-    } else {
-        wanted
-    };
+    let wanted = if is_of_linux(context, request) { wanted.of_linux() } else { wanted };
     let Some(mode) = posix::requested_mode(&request.contexts).map_err(malformed)?.filter(|_| context.posix) else {
         return Ok(wanted);
     };
@@ -90,7 +84,8 @@ pub(super) fn with_client_traits(wanted: Wanted, context: &Context, request: &Cr
     let is_given = mode < 0xFFFF && (mode != 0 || wanted.disposition == CreateDisposition::Create);
     // Linux 6.12 drops the mode when it repeats the creation of a file. The program may have asked
     // for a private one, so the share's masks must not decide.
-    let has_lost_mode = mode >= 0xFFFF && wanted.options.contains(CreateOptions::NON_DIRECTORY_FILE) && context.may_be_repeat();
+    let has_lost_mode =
+        mode >= 0xFFFF && wanted.options.contains(CreateOptions::NON_DIRECTORY_FILE) && context.is_of_returned_linux();
     let mode = if has_lost_mode { Some(PRIVATE_MODE) } else { is_given.then_some(mode & 0o7777) };
     Ok(wanted.with_posix_extensions(mode))
 }

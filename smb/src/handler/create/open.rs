@@ -123,7 +123,7 @@ async fn open_through_links(
 /// True if the compound opens a file behind a link only to delete it, and the node would refuse
 /// that.
 fn would_refuse_deletion(context: &Context, wanted: &Wanted) -> bool {
-    let Some((Command::SetInfo, message)) = &context.next else { return false };
+    let Some((Command::SetInfo, message)) = context.following.first() else { return false };
     // smbprotocol clears the attributes before it deletes, so any class but a rename counts.
     let renames = SetInfoRequest::decode(message).is_ok_and(|set| set.class == FileClass::Rename.code());
     let deletes = wanted.desired.contains(AccessMask::DELETE) && !wanted.desired.contains(AccessMask::WRITE_DATA) && !renames;
@@ -174,7 +174,7 @@ fn seconds_of(time: FileTime) -> Option<i64> {
 /// The special file into which the next request of the frame turns a new entry. Linux makes each
 /// link so, and no other client then sees an empty file in its place.
 fn announced_special(context: &Context, share: &Share, wanted: &Wanted) -> Option<SpecialFile> {
-    let (_, message) = context.next.as_ref().filter(|(command, _)| *command == Command::Ioctl)?;
+    let (_, message) = context.following.first().filter(|(command, _)| *command == Command::Ioctl)?;
     let control = IoctlRequest::decode(message)
         .ok()
         .filter(|control| (control.code, control.flags) == (codes::SET_REPARSE_POINT, IS_FSCTL))?;
@@ -193,10 +193,11 @@ async fn make_special(
 ) -> Result<files::Result<Created>, NtStatus> {
     let is_repeat = context.client_repeats_requests() && context.begin_special(share, &wanted.path, &file).await?;
     let caller = &mut context.caller()?;
-    if is_repeat && let Some(made) = share.open_special_as_repeat(caller, wanted.clone(), file.clone()).await.transpose() {
-        return Ok(made);
-    }
-    Ok(share.make_special(caller, wanted, file).await)
+    Ok(if is_repeat {
+        share.open_special_as_repeat(caller, wanted, file).await
+    } else {
+        share.make_special(caller, wanted, file).await
+    })
 }
 
 /// Opens or makes a file or a folder. The inner result is that of the file service.
@@ -216,24 +217,17 @@ async fn open_file(
     }
     // A Mac repeats a CREATE with its CreateGuid, but without the replay flag.
     let may_be_unflagged = wanted.create_guid().is_some() && !wanted.replay && context.is_mac() && context.is_of_returned_client();
-    let error = match share.open(&mut context.caller()?, wanted).await {
+    let may_outlive_name = context.is_linux() || wanted.is_through_link();
+    Ok(match share.open(&mut context.caller()?, wanted).await {
         Err(Error::File(Exists) | Error::Rejected(lease::Rejection::DuplicateObjectId)) if may_be_unflagged => {
             let wanted = Wanted { replay: true, ..attempt.wanted(context)? };
-            return Ok(Box::pin(share.open(&mut context.caller()?, wanted)).await);
+            Box::pin(share.open(&mut context.caller()?, wanted)).await
         }
-        Err(error @ (Error::File(Exists) | Error::Rejected(lease::Rejection::KeyOnOtherFile))) => error,
-        opened => return Ok(opened),
-    };
-    let (wanted, may_be_repeat, is_posix) = (attempt.wanted(context)?, context.may_be_repeat(), context.posix);
-    let caller = &mut context.caller()?;
-    Ok(if error == Exists.into() && may_be_repeat {
-        share.open_as_repeat(caller, wanted).await
-    } else if error == Exists.into() {
-        share.void_mark(caller, wanted).await.and(Err(error))
-    } else if is_posix || wanted.is_through_link() {
         // The path leads to another file now. The client still has the old one open under this key.
-        share.open(caller, Wanted { lease: None, ..wanted }).await
-    } else {
-        Err(error)
+        Err(Error::Rejected(lease::Rejection::KeyOnOtherFile)) if may_outlive_name => {
+            let wanted = Wanted { lease: None, ..attempt.wanted(context)? };
+            Box::pin(share.open(&mut context.caller()?, wanted)).await
+        }
+        opened => opened,
     })
 }

@@ -193,12 +193,7 @@ impl Nfs {
         let (open, repeated): (_, Expected) = match (creates, self.actor.one_in(2)) {
             // A guarded creation has no verifier, so its repeat can find the file of its first try.
             (true, true) => (open.words(&[1, GUARDED, 0, 0]), &["EXIST"]),
-            // On an early share, so can one whose first node died before it stored the verifier.
-            (true, false) => {
-                let is_early = self.actor.world.share == ShareKind::Early;
-                let repeated = if is_early { &["EXIST"][..] } else { &[] };
-                (open.words(&[1, EXCLUSIVE]).fixed(&owner).words(&[0, 0]), repeated)
-            }
+            (true, false) => (open.words(&[1, EXCLUSIVE]).fixed(&owner).words(&[0, 0]), &[]),
             (false, _) => (open.words(&[0]), &[]),
         };
         let answer = self.call(("OPEN", path), repeated, &open.words(&[0]).opaque(name).then(wire::GETFH)).await;
