@@ -211,8 +211,8 @@ def check_a_repeated_mkdir_makes_no_second_folder() -> None:
 def check_linux_gets_no_refusal_after_which_it_deletes_the_target() -> None:
     with Sweep() as cluster:
         cluster.form(3)
-        folder = put(cluster.open_share(PLACE.share, *SHARES[PLACE.share]) / PLACE.folder, None, 0o1777)
-        put(folder / "old", "of another user", 0o644)
+        folder = put(cluster.open_share(PLACE.share, *SHARES[PLACE.share]) / PLACE.folder, None, 0o1777, "bob")
+        put(folder / "old", "of another user", 0o644, "bob")
         equal(outcome(Linux(PLACE).rename), "ACCESS_DENIED")
         Linux(PLACE).save()
         equal(outcome(Linux(PLACE).rename), "SHARING_VIOLATION")

@@ -18,7 +18,6 @@ use super::actor::{Actor, Answer, Backoff, Expected, Failed, Route, is_refused};
 use super::event::What;
 use super::link::Link;
 use super::smb::Opening;
-use crate::chaos::args::ShareKind;
 use crate::history::Moment;
 
 /// The values of `share_access` and `share_deny`.
