@@ -20,7 +20,7 @@ mod wanted;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{Durable, Grant, OplockLevel, Rejection};
+use lease::{Durable, Grant, OplockLevel, Rejection, Settlement};
 use storage::Stat;
 use tenure_boxed::boxed;
 use tokio_util::sync::CancellationToken;
@@ -136,6 +136,9 @@ impl Share {
         // An NFS client denies nothing to others, and may delete an open file.
         let mut awaits_transient_opens = wanted.posix.is_none_or(|posix| posix.lasting.is_none());
         for _ in 0..TRIES_MAX {
+            // The last round has made no entry that still has the name. Its intent would hold the
+            // open of another client's entry back.
+            maker.settle(Settlement::NotDone);
             let earlier_mark = maker.earlier_lookup.lock().as_ref().map(|lookup| lookup.mark);
             let mark = earlier_mark.unwrap_or_else(|| caller.service.names_mark());
             let (Some(target), _descriptors) = resolve::resolve(caller, self, wanted, maker).await? else { continue };

@@ -161,6 +161,16 @@ impl Caller<'_> {
             taken => Ok(taken.map(|()| Some(change))?),
         }
     }
+
+    /// Takes the records of an earlier try that the finished repeat has not needed. The client's
+    /// next equal request would find them otherwise.
+    #[boxed]
+    pub async fn take_remaining_tries(&mut self) -> Result<()> {
+        for key in self.waiter.request_key().into_iter().flat_map(|key| [key, key.of_alterations()]) {
+            while self.take_earlier_try(key).await?.is_some() {}
+        }
+        Ok(())
+    }
 }
 
 impl Share {

@@ -61,6 +61,7 @@ pub enum IntentCommand {
 #[non_exhaustive]
 pub struct Intent {
     /// The file or folder. For [`NameChange::Create`] and [`NameChange::Make`] it is the folder, since a new file has no id yet.
+    /// A special file or a marked entry has a stand-in for its name.
     pub file: FileKey,
     /// True for a folder. Its rename changes the paths of all files below it.
     pub is_folder: bool,
@@ -96,6 +97,7 @@ pub enum NameChange {
     /// The file loses this name. Its opens keep the file.
     Remove,
     /// The server makes one entry for an [NFS request](Intent::asked_by) that fails if the name is taken (rule level 18). The intent holds nothing.
+    /// Nodes sent it up to rule level 27.
     Make,
     /// The server makes a file or folder that carries this mark (rule level 28). The intent needs a
     /// key, and holds the name.

@@ -100,8 +100,7 @@ pub(crate) const STRANDED_OPENS_SINCE: u32 = 27;
 /// From this rule level on the table knows [`RequestKey`](crate::RequestKey), and holds the files
 /// of such a request while its change is in doubt.
 pub(crate) const REQUEST_KEYS_SINCE: u32 = 27;
-/// From this rule level on creations, truncations and changes of attributes have keys too, and no
-/// change with a key is answered early.
+/// From this rule level on creations, truncations and changes of attributes have keys too.
 pub const ALL_CHANGES_KEYED_SINCE: u32 = 28;
 /// From this rule level on the blocking locks of a file leave room for its other parked requests.
 pub(crate) const BLOCKING_LOCKS_APART_SINCE: u32 = 27;

@@ -90,6 +90,6 @@ mod tests;
 pub use invariants::Violation;
 pub use snapshot::{Group, Piece, Record, Records, RestoreError, StateHash, VALUE_BYTES_MAX, View};
 pub use state::{
-    AskedChange, BreakInfo, CachedWrites, ClientInfo, Counts, DelegationInfo, FileInfo, IntentCounts, LastingOpen, LeaseInfo,
-    LockInfo, NoSuchBreak, OpenInfo, OplockInfo, ParkedInfo, Period, ServerInfo, State,
+    BreakInfo, CachedWrites, ClientInfo, Counts, DelegationInfo, FileInfo, IntentCounts, LastingOpen, LeaseInfo, LockInfo,
+    NoSuchBreak, OpenInfo, OplockInfo, ParkedInfo, Period, ServerInfo, State,
 };

@@ -64,7 +64,6 @@ use crate::settings::{Settings, ShareSettings};
 use crate::snapshot::{Digest, Group, RecordOf, StateHash, View};
 use crate::time::LogTime;
 
-pub use asked::AskedChange;
 pub(crate) use client::{Client, Connection, Lapses, Session};
 pub use clients::ClientInfo;
 pub(crate) use custody::Custody;

@@ -281,6 +281,11 @@ impl Compound {
             }
             Operation::Setup(_) | Operation::Unsupported => Err(Status::NOTSUPP),
         };
+        if !matches!(done, Err(Status::DELAY | Status::BADSESSION))
+            && let Err(error) = caller.take_remaining_tries().await
+        {
+            tracing::warn!(%error, "cannot end the records of a repeated request; the table ends them within minutes");
+        }
         if self.wish.is_some() {
             Box::pin(self.end_wish()).await?;
         }

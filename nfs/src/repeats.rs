@@ -14,7 +14,6 @@ use crate::credential::Credential;
 use crate::decode::{OnFile, OnXattr, Operation, Sequence};
 use crate::handle::FileHandle;
 use crate::op::Op;
-use crate::session::SessionId;
 use crate::xdr::Writer;
 
 /// The name under which the table remembers an operation. None if it changes nothing, or only data.
@@ -58,22 +57,24 @@ pub(crate) fn key_of(request: NfsRequest, sent_as: Sequence) -> RequestKey {
     RequestKey { client: request.client.guid(), hash: request.hash, slot: slot_of(sent_as), session: None }
 }
 
-/// The records of one client's changes whose replies may not have reached it, by session and slot.
+/// A client's last change in each slot, whose reply may not have reached it.
 #[derive(Debug, Default)]
-pub(crate) struct Unconfirmed(BTreeMap<(SessionId, u32), (u64, Charged)>);
+pub(crate) struct Unconfirmed(BTreeMap<u32, (Sequence, Charged)>);
 
 impl Unconfirmed {
+    /// The record of another session that this replaces stays in the table until it expires.
     pub(crate) fn add(&mut self, sent_as: Sequence, charged: Charged) {
-        self.0.insert((sent_as.session, sent_as.slot), (slot_of(sent_as), charged));
+        self.0.insert(sent_as.slot, (sent_as, charged));
     }
 
     /// The record that the table can forget, because the client uses its slot for a new request.
     pub(crate) fn confirmed_by(&mut self, new: Sequence) -> Option<u64> {
-        self.0.remove(&(new.session, new.slot)).map(|(record, _)| record)
+        let (last, _) = self.0.remove(&new.slot)?;
+        (last.session == new.session).then(|| slot_of(last))
     }
 
     /// All records, for a client that has ended.
     pub(crate) fn take_all(&mut self) -> Vec<u64> {
-        std::mem::take(&mut self.0).into_values().map(|(record, _)| record).collect()
+        std::mem::take(&mut self.0).into_values().map(|(sent_as, _)| slot_of(sent_as)).collect()
     }
 }

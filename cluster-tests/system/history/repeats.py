@@ -38,6 +38,8 @@ class Repeating(HardMount):
     def call(self, *operations: bytes) -> Reader:
         if (last := int.from_bytes(operations[-1][:4])) in self.repeated:
             super().call(*operations)
+            # A client without an answer sends its request again under the same number.
+            self.sequences[0] -= 1
             self.move()
             if last == raw_nfs.OPEN and self.renews_verifiers:
                 # Linux chooses another verifier for the second try of an exclusive creation.

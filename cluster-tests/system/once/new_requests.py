@@ -164,9 +164,9 @@ def check_linux_truncates_again_after_it_has_written() -> None:
     with rotated_folder() as (cluster, folder):
         client = Linux(PLACE)
         client.truncate()
-        save(client)
         cluster.kill(VICTIM)
         client.move_to(NEXT)
+        save(client)
         client.truncate()
         equal((folder / "old").read_text(), "")
         save(client)
@@ -196,6 +196,14 @@ def check_a_repeated_chmod_spares_a_later_one() -> None:
         repeat_after_kill(cluster, client, lambda: rival.set_attributes_of("new", with_mode(0o600)))
         client.set_attributes_of("new", with_mode(0o666))
         equal((folder / "new").stat().st_mode & 0o777, 0o600)
+
+
+def check_a_repeated_open_does_not_take_a_replaced_file_for_empty() -> None:
+    with rotated_folder() as (cluster, folder):
+        client = NfsClient(PLACE)
+        repeat_after_kill(cluster, client, lambda: put(folder / "next", "second").replace(folder / "old"))
+        equal(outcome(client.empty_by_open), "IO")
+        (folder / "old").rename(folder / "new")
 
 
 def check_a_repeated_mkdir_makes_no_second_folder() -> None:

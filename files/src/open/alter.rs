@@ -4,7 +4,7 @@
 use std::hash::{Hash as _, Hasher as _};
 use std::sync::Arc;
 
-use lease::{Alteration, Aspect, Intent, IntentCommand, NameChange, Operation, RepeatCommand};
+use lease::{Alteration, Aspect, Intent, IntentCommand, NameChange, Operation, RepeatCommand, RequestKey};
 use storage::{Attributes, Extra, Handle};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -17,11 +17,11 @@ use crate::once::{refuse_repeat, settlement_of};
 use crate::service::Service;
 use crate::share::{Cost, Share};
 
-/// The size, or a hash of another aspect. It blocks.
+/// A hash of one aspect of a file. It blocks.
 fn value_of(handle: &Handle, aspect: Aspect) -> storage::Result<u64> {
     let mut hash = Xxh3::new();
     match aspect {
-        Aspect::Size => return Ok(handle.stat()?.size),
+        Aspect::Size(_) => handle.stat().map(|stat| (stat.size, stat.written))?.hash(&mut hash),
         Aspect::Permissions => hash.update(&handle.extra(Extra::SecurityDescriptor)?),
         // Any write sets the archive attribute.
         Aspect::Attributes => hash.update(&(handle.stat()?.attributes.bits() | Attributes::ARCHIVE.bits()).to_le_bytes()),
@@ -32,32 +32,28 @@ fn value_of(handle: &Handle, aspect: Aspect) -> storage::Result<u64> {
 }
 
 impl Open {
-    /// Like [`change`](Open::change), for one aspect of the file. `size` is the new one.
+    /// Like [`change`](Open::change), for one aspect of the file.
     pub(super) async fn alter(
         &self,
         caller: &mut Caller<'_>,
         operation: &Operation,
         aspect: Aspect,
-        size: Option<u64>,
         change: BoxedChange<()>,
     ) -> Result<()> {
-        let Some(key) = caller.key_for_any_change().await?.filter(|_| !self.is_stream()) else {
+        // No rival gets at a file before its client has returned the delegation for writing.
+        let is_delegated = self.delegation.is_some() && self.counts_as_write(caller, operation).is_some();
+        let Some(key) = caller.key_for_any_change().await?.filter(|_| !is_delegated && !self.is_stream()) else {
             return self.change(caller, (operation, Cost::Long), change).await;
         };
         self.require_writable(caller)?;
         let key = key.of_alterations();
-        if let Some(first) = caller.take_earlier_try(key).await?
-            && !self.has_to_finish(caller, &first).await?
-        {
+        if self.was_altered_before(caller, key, aspect).await? {
             // The lost node may not have told the clients that cache the file.
             return self.settle(caller, operation).await;
         }
         // The breaks come first, because a client may need an open to write its cache back.
         let asked = self.ask_before_change(caller, operation).await?;
-        let value = match size {
-            Some(size) => size,
-            None => self.run(caller, Cost::Short, move |handle| value_of(handle, aspect)).await?,
-        };
+        let value = self.run(caller, Cost::Short, move |handle| value_of(handle, aspect)).await?;
         let alteration = NameChange::Alter(Alteration { aspect, value, is_uncertain: false });
         let intent = Intent::new(self.key.clone(), self.handle.table_path(), self.handle.parent(), alteration);
         let _underway = caller.service.changes.token();
@@ -70,18 +66,26 @@ impl Open {
         attempted?.and(self.settle(caller, operation).await)
     }
 
-    /// True if the first try may have stopped halfway, and a second one undoes no later change.
-    async fn has_to_finish(&self, caller: &mut Caller<'_>, first: &Intent) -> Result<bool> {
-        match first.change {
-            _ if first.file != self.key => Ok(false),
-            NameChange::Alter(Alteration { aspect: Aspect::Size, is_uncertain: true, .. }) => {
-                Err(refuse_repeat(&self.share, &self.handle.path()))
-            }
-            NameChange::Alter(Alteration { aspect, value, is_uncertain: true }) => {
-                Ok(self.run(caller, Cost::Long, move |handle| value_of(handle, aspect)).await? == value)
-            }
-            _ => Ok(false),
+    /// False for a new request. It is also false if the first try may have stopped halfway, and a
+    /// second one undoes no later change.
+    async fn was_altered_before(&self, caller: &mut Caller<'_>, key: RequestKey, aspect: Aspect) -> Result<bool> {
+        while let Some(intent) = caller.take_earlier_try(key).await? {
+            // An earlier step that was made twice has left a second record.
+            let first = match intent.change {
+                NameChange::Alter(first) if first.aspect == aspect => first,
+                _ => continue,
+            };
+            let is_same_file = intent.file == self.key;
+            return match aspect {
+                // The client would write into a file that it takes for empty.
+                Aspect::Size(_) if first.is_uncertain || !is_same_file => Err(refuse_repeat(&self.share, &self.handle.path())),
+                _ if first.is_uncertain && is_same_file => {
+                    Ok(self.run(caller, Cost::Long, move |handle| value_of(handle, aspect)).await? != first.value)
+                }
+                _ => Ok(true),
+            };
         }
+        Ok(false)
     }
 }
 
@@ -91,18 +95,16 @@ impl Service {
         &self,
         share: &Share,
         number: u64,
-        intent: &Arc<Intent>,
+        intent: &Intent,
         Alteration { aspect, value, .. }: Alteration,
     ) -> Result<IntentCommand> {
         let handle = match self.open_known(share, &intent.file, vec![Arc::clone(&intent.path)]).await {
             Err(storage::Error::NotFound) => return Ok(IntentCommand::Resolve { number, done: false }),
             opened => opened?,
         };
-        let intent = Arc::clone(intent);
-        let has_rival = self.read_table(move |state| state.has_rival_writer(&intent)).await?;
-        let found = share.run(Cost::Long, move || value_of(&handle, aspect)).await?;
+        let (size, found) = share.run(Cost::Long, move || Ok((handle.stat()?.size, value_of(&handle, aspect)?))).await?;
         Ok(match aspect {
-            Aspect::Size if found == value || !has_rival => IntentCommand::Resolve { number, done: found == value },
+            Aspect::Size(wanted) if wanted == size => IntentCommand::Resolve { number, done: true },
             _ if found == value => IntentCommand::Resolve { number, done: false },
             // A rival may have written since the truncation, and other aspects take several calls.
             _ => IntentCommand::Repeat(RepeatCommand::ResolveAsUncertain { number, value: found }),

@@ -103,7 +103,7 @@ impl Open {
         } else {
             Aspect::Attributes
         };
-        self.alter(caller, &Operation::SetAttributes, aspect, None, Box::new(|handle| handle.change_metadata(change))).await?;
+        self.alter(caller, &Operation::SetAttributes, aspect, Box::new(|handle| handle.change_metadata(change))).await?;
         self.share.changes.tell(&[Event::modified(&self.handle, filter)]);
         Ok(())
     }

@@ -83,7 +83,7 @@ impl Open {
 
     /// A client that writes a file under free use also sets its attributes without a question, as `tar` and `cp -p` do.
     /// No other client caches the file then, and the leases on its folder break at the close.
-    fn counts_as_write(&self, caller: &Caller<'_>, operation: &Operation) -> Option<Instant> {
+    pub(super) fn counts_as_write(&self, caller: &Caller<'_>, operation: &Operation) -> Option<Instant> {
         let writer = self.writer.filter(|_| matches!(operation, Operation::SetSecurity | Operation::SetAttributes))?;
         caller.service.table.uses_freely(writer, &Operation::Write { range: None })
     }

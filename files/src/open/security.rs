@@ -147,7 +147,7 @@ impl Open {
             share.refuse_if_parent_of_bins(&token, handle)?;
             set(handle)
         };
-        self.alter(caller, &Operation::SetSecurity, Aspect::Permissions, None, Box::new(set)).await?;
+        self.alter(caller, &Operation::SetSecurity, Aspect::Permissions, Box::new(set)).await?;
         self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::SECURITY)]);
         Ok(())
     }

@@ -48,7 +48,7 @@ impl Open {
             return Err(storage::Error::InvalidParameter.into());
         }
         let operation = Operation::Resize { allocation: Some(bytes.next_multiple_of(UNIT_BYTES)) };
-        self.alter(caller, &operation, Aspect::Size, Some(bytes), Box::new(move |handle| change(handle, bytes))).await?;
+        self.alter(caller, &operation, Aspect::Size(bytes), Box::new(move |handle| change(handle, bytes))).await?;
         self.share.changes.tell(&[Event::written(&self.handle)]);
         Ok(())
     }

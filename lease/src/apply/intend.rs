@@ -88,7 +88,7 @@ impl Step<'_> {
         if self.state.is_quarantined(|| Scope::of_intent(intent)) {
             return Err(Wait::default());
         }
-        if intent.special.is_some() && self.state.special_intent_at(intent).is_some() {
+        if intent.special.is_some() && self.state.intent_making_name_of(intent).is_some() {
             // The table refuses instead of parking. After a wait the rival's file would exist, and
             // a resolver could take it for this intent's.
             return Ok(Err(Rejection::SharingViolation));

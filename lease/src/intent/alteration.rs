@@ -7,24 +7,24 @@
 pub struct Alteration {
     /// The part of the file that changes.
     pub aspect: Aspect,
-    /// The new size. For any other aspect it is a hash of the value that a server has last seen.
+    /// A hash of that part, as a server has last seen it.
     pub value: u64,
     /// The server was lost, and the storage does not show whether it has made the whole change.
     pub is_uncertain: bool,
 }
 
-/// The parts of a file that one step of a request can change. The log stores these numbers.
+/// The parts of a file that one step of a request can change.
 #[doc(hidden)]
-#[derive(Debug, Clone, Copy, PartialEq, Eq, prost::Enumeration)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Aspect {
-    /// The size.
-    Size = 0,
+    /// The size, which becomes this one.
+    Size(u64),
     /// The owners, the mode and the ACL.
-    Permissions = 1,
+    Permissions,
     /// The attributes of Windows.
-    Attributes = 2,
+    Attributes,
     /// The time of the last write.
-    WriteTime = 3,
+    WriteTime,
     /// The extended attributes.
-    Extended = 4,
+    Extended,
 }

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use prost::Message;
 
-use super::{Alteration, Intent, IntentCommand, NameChange, NewName, PlannedSpecial, RepeatCommand, RequestKey, Settlement};
+use super::{
+    Alteration, Aspect, Intent, IntentCommand, NameChange, NewName, PlannedSpecial, RepeatCommand, RequestKey, Settlement,
+};
 use crate::id::{ClientGuid, FileId, FileKey, NfsClient, OpenId, Sequence, SessionId, VolumeId};
 use crate::nfs::NfsRequest;
 
@@ -43,12 +45,15 @@ pub(crate) struct IntentRecord {
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 struct AlterationRecord {
-    #[prost(int32, tag = "1")]
-    aspect: i32,
+    /// 1 size, 2 permissions, 3 attributes, 4 write time, 5 extended attributes.
+    #[prost(uint32, tag = "1")]
+    aspect: u32,
     #[prost(fixed64, tag = "2")]
     value: u64,
     #[prost(bool, tag = "3")]
     is_uncertain: bool,
+    #[prost(uint64, tag = "4")]
+    size: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
@@ -153,12 +158,27 @@ impl SpecialRecord {
 
 impl AlterationRecord {
     fn new(Alteration { aspect, value, is_uncertain }: Alteration) -> AlterationRecord {
-        AlterationRecord { aspect: aspect.into(), value, is_uncertain }
+        let (aspect, size) = match aspect {
+            Aspect::Size(size) => (1, size),
+            Aspect::Permissions => (2, 0),
+            Aspect::Attributes => (3, 0),
+            Aspect::WriteTime => (4, 0),
+            Aspect::Extended => (5, 0),
+        };
+        AlterationRecord { aspect, value, is_uncertain, size }
     }
 
     fn into_alteration(self) -> Option<Alteration> {
-        let AlterationRecord { aspect, value, is_uncertain } = self;
-        Some(Alteration { aspect: aspect.try_into().ok()?, value, is_uncertain })
+        let AlterationRecord { aspect, value, is_uncertain, size } = self;
+        let aspect = match aspect {
+            1 => Aspect::Size(size),
+            2 => Aspect::Permissions,
+            3 => Aspect::Attributes,
+            4 => Aspect::WriteTime,
+            5 => Aspect::Extended,
+            _ => return None,
+        };
+        Some(Alteration { aspect, value, is_uncertain })
     }
 }
 

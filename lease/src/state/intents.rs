@@ -387,12 +387,12 @@ impl State {
         let replaced = intent.new_name().and_then(|name| name.replaces);
         let mut ids = [intent.file.file, intent.folder].into_iter().chain(replaced).chain(intent.folders());
         let holder = ids.find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::Held).next());
-        let holder = holder.or_else(|| self.special_intent_at(intent));
+        let holder = holder.or_else(|| self.intent_making_name_of(intent));
         holder.or_else(|| self.undecided_intent_below(intent)).map(|(number, _)| number)
     }
 
     /// An undecided intent that makes an entry under one of this intent's names.
-    pub(crate) fn special_intent_at(&self, intent: &Intent) -> Option<(u64, &Granted)> {
+    pub(crate) fn intent_making_name_of(&self, intent: &Intent) -> Option<(u64, &Granted)> {
         intent.ids_of_names().find_map(|id| self.intents_with(hash_of(&intent.file, id), Role::Making).next())
     }
 

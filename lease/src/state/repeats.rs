@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{File, Granted, Phase, Role, State};
+use super::{Granted, Phase, Role, State};
 use crate::id::FileKey;
 use crate::intent::{EarlierTry, Intent, NameChange, RequestKey};
 use crate::levels::ALL_CHANGES_KEYED_SINCE;
@@ -36,12 +36,6 @@ impl State {
     /// The intent of the try that [`earlier_try`](State::earlier_try) reports.
     pub fn intent_of_earlier_try(&self, key: RequestKey) -> Option<&Arc<Intent>> {
         self.repeated_by(key).map(|(_, granted)| &granted.intent)
-    }
-
-    /// True if a client other than the intent's may write to its file. No intent holds that client.
-    pub fn has_rival_writer(&self, intent: &Intent) -> bool {
-        let mut opens = self.file(&intent.file).into_iter().flat_map(File::opens);
-        opens.any(|open| open.access.writes_data() && intent.key.is_none_or(|key| key.client != open.client))
     }
 
     /// True while a compound of Linux or a Mac is on its way to delete the file.

@@ -10,8 +10,8 @@ use super::world::{World, client, file, open};
 use crate::levels::DELEGATIONS_SINCE;
 use crate::limits::CHANGE_KEPT;
 use crate::{
-    Access, AskedChange, Command, ConnectionId, CreateGuid, Delegation, Effect, IntentCommand, NfsClient, NfsCommand, NfsLock,
-    NfsOwner, NfsRequest, NfsUnlock, Open, OpenId, Outcome, RangeLock, Rejection, SessionId, Settlement, State,
+    Access, Command, ConnectionId, CreateGuid, Delegation, Effect, IntentCommand, NfsClient, NfsCommand, NfsLock, NfsOwner,
+    NfsRequest, NfsUnlock, Open, OpenId, Outcome, RangeLock, Rejection, SessionId, Settlement, State,
 };
 
 /// Longer than the table's own time for a recall.
@@ -166,11 +166,11 @@ fn the_table_remembers_a_change_until_the_client_has_the_reply() {
     for (settlement, is_forgotten) in [(Settlement::Done, true), (Settlement::Done, false), (Settlement::NotDone, false)] {
         let mut world = World::under(DELEGATIONS_SINCE);
         let intent = world.standing(1, rename(7, None).asked_by(Some(request)));
-        assert_eq!(world.state.change_for(request), Some(AskedChange::InDoubt));
+        assert_eq!(world.state.intents_of_request(request).count(), 1);
         world.act(1, IntentCommand::Settle { intent, settlement });
         world.restart();
-        assert_eq!(world.state.change_for(request), (settlement == Settlement::Done).then_some(AskedChange::Done(file(7).file)));
-        assert_eq!(world.state.change_for(NfsRequest::new(NfsClient::from_u128(2), 99)), None);
+        assert_eq!(world.state.intents_of_request(request).count(), usize::from(settlement == Settlement::Done));
+        assert_eq!(world.state.intents_of_request(NfsRequest::new(NfsClient::from_u128(2), 99)).count(), 0);
         // A change that the table only remembers is in no other client's way.
         let other = world.standing(2, rename(7, None));
         world.act(2, IntentCommand::Settle { intent: other, settlement: Settlement::NotDone });
@@ -179,6 +179,6 @@ fn the_table_remembers_a_change_until_the_client_has_the_reply() {
         } else {
             world.wait(CHANGE_KEPT + Duration::from_secs(1));
         }
-        assert_eq!(world.state.change_for(request), None);
+        assert_eq!(world.state.intents_of_request(request).count(), 0);
     }
 }

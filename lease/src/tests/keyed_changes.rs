@@ -60,7 +60,7 @@ fn rivals_wait_until_a_change_in_doubt_is_decided() {
 #[test]
 fn a_repeat_takes_the_steps_of_its_first_try_in_their_order() {
     let (mut world, own, _) = started(ALL_CHANGES_KEYED_SINCE);
-    let size = Alteration { aspect: Aspect::Size, ..MODE };
+    let size = Alteration { aspect: Aspect::Size(3), ..MODE };
     for (step, settlement) in [(size, Settlement::Done), (MODE, Settlement::Unknown)] {
         let standing = world.standing(1, of_first_file(NameChange::Alter(step), own));
         world.settle(1, standing, settlement);

@@ -58,7 +58,7 @@ impl Waiter for Patience {
         Some(&self.departure)
     }
 
-    /// The operation finishes during a drain, because a repeat would not set the new attributes.
+    /// The operation finishes during a drain, so that its client gets the reply.
     fn note_made(&mut self) {
         self.departure.of_address = CancellationToken::new();
     }

@@ -79,9 +79,7 @@ impl Request {
         if call.peer.hurry.is_cancelled() {
             return true;
         }
-        // The verifier of a guarded creation comes from the XID.
-        let has_verifier = matches!(self.action, Action::Create { how: Creation::Guarded(_), .. });
-        has_verifier || self.has_key() && call.life.service.knows_request(call.hash).await != Ok(false)
+        self.has_key() && call.life.service.knows_request(call.hash).await != Ok(false)
     }
 
     fn failure(&self, call: &Incoming, status: Status) -> Vec<u8> {

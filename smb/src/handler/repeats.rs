@@ -78,12 +78,14 @@ pub(super) async fn was_done_before(
     let steps = Steps::after_create(context);
     // A Mac repeats a CREATE with its CreateGuid, by which the table knows it.
     let has_lasting_guid = context.is_mac() && request.contexts.durable_v2.is_some();
+    // A special file gets its key once the control is decoded.
+    let may_make_special = matches!(context.following.first(), Some((Command::Ioctl, _)));
     let change = match request.disposition {
-        Some(CreateDisposition::Create) if !has_lasting_guid => Some(Change::Creation(path.clone())),
+        Some(CreateDisposition::Create) if !has_lasting_guid && !may_make_special => Some(Change::Creation(path.clone())),
         Some(CreateDisposition::Open) => steps.change(path.clone(), request),
         _ => None,
     };
-    let Some(change) = change else { return context.begin_open(share, &path, request).map(|()| false) };
+    let Some(change) = change else { return context.begin_open(share, &path, request).await.map(|()| false) };
     if steps.marks_for_deletion && matches!(change, Change::Removal(_)) {
         context.purpose = Some(Purpose::Mark);
     }

@@ -37,6 +37,16 @@ pub(crate) enum Change {
     Alteration(SmbPath, Vec<Vec<u8>>),
 }
 
+/// The relation of a compound to the tries before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Turn {
+    First,
+    /// The compound has to run, and its requests find their first try by themselves.
+    Repeat,
+    /// An earlier try has done all its work.
+    Done,
+}
+
 /// The records that the requests of one frame have begun and ended.
 #[derive(Debug, Default)]
 pub(super) struct Records {
@@ -65,53 +75,54 @@ impl Context {
     /// Begins the change that this compound asks for. True if an earlier try has done all its work.
     pub(crate) async fn begin_change(&mut self, share: &Arc<Share>, change: &Change) -> Result<bool, NtStatus> {
         let folder_of = |path: &SmbPath| path.parent().unwrap_or_default();
-        // The client has locked these files and folders. The first gives the slot.
-        let (words, locked) = match change {
-            Change::Creation(path) => (vec![path.to_string(), "create".to_owned()], vec![folder_of(path)]),
-            Change::Removal(path) => (vec![path.to_string(), "remove".to_owned()], vec![folder_of(path)]),
+        // The first path gives the slot. A change of a name also ends the records of that entry.
+        let (words, changed) = match change {
+            Change::Creation(path) => (vec!["create".to_owned()], vec![path.clone(), folder_of(path)]),
+            Change::Removal(path) => (vec![path.to_string(), "remove".to_owned()], vec![folder_of(path), path.clone()]),
             Change::Rename(old, new) => {
-                (vec![old.to_string(), new.to_string(), "rename".to_owned()], vec![folder_of(old), folder_of(new)])
+                let words = vec![old.to_string(), new.to_string(), "rename".to_owned()];
+                (words, vec![folder_of(old), folder_of(new), old.clone(), new.clone()])
             }
-            Change::Link(old, new) => (vec![new.to_string(), old.to_string(), "link".to_owned()], vec![folder_of(new)]),
+            Change::Link(old, new) => {
+                (vec![new.to_string(), old.to_string(), "link".to_owned()], vec![folder_of(new), new.clone()])
+            }
             Change::Alteration(path, settings) => (vec![settings.concat().escape_ascii().to_string()], vec![path.clone()]),
         };
-        let mut slots: Vec<u64> = locked.iter().map(|path| self.slot_of(share, path)).collect::<Result<_, _>>()?;
+        let mut slots: Vec<u64> = changed.iter().map(|path| self.slot_of(share, path)).collect::<Result<_, _>>()?;
         slots.dedup();
         self.give_key(slots[0], words)?;
-        if self.is_of_returned_client()
-            && let Some(is_done) = self.look_for_earlier_try(share, change).await?
-        {
-            return Ok(is_done);
+        let turn = if self.is_of_returned_client() { self.turn_of(share, change).await? } else { Turn::First };
+        if turn != Turn::First {
+            // The record has to end with this reply, even if the repeat fails before it gets there.
+            self.note_key_sent();
+            return Ok(turn == Turn::Done);
         }
         for slot in slots {
-            // A special file has another key, so only its own request can judge an inherited record.
-            let judges_inherited = !matches!(change, Change::Creation(_)) || !self.is_followed_by_control();
-            if self.session()?.slots.take(slot) || judges_inherited && self.has_inherited_record(slot).await? {
-                self.end_record(slot)?;
-            }
+            self.end_any_record(slot).await?;
         }
         Ok(false)
     }
 
-    fn is_followed_by_control(&self) -> bool {
-        self.following.first().is_some_and(|(command, _)| *command == crate::wire::Command::Ioctl)
-    }
-
-    /// None for a new request. False if the repeat has to run, and finds its first try by itself.
-    async fn look_for_earlier_try(&mut self, share: &Share, change: &Change) -> Result<Option<bool>, NtStatus> {
-        let Some(key) = self.request_key() else { return Ok(None) };
+    async fn turn_of(&mut self, share: &Share, change: &Change) -> Result<Turn, NtStatus> {
+        let Some(key) = self.request_key() else { return Ok(Turn::First) };
         let caller = &mut self.caller()?;
-        let settings = match change {
-            Change::Creation(_) => return Ok(caller.earlier_try(key).await.map_err(status)?.map(|_| false)),
-            Change::Alteration(_, settings) => settings,
+        let key = match change {
+            Change::Creation(_) => key,
+            Change::Alteration(..) => key.of_alterations(),
             Change::Removal(_) | Change::Rename(..) | Change::Link(..) => {
-                return Ok(share.was_done_before(caller).await.map_err(status)?.then_some(true));
+                return Ok(if share.was_done_before(caller).await.map_err(status)? { Turn::Done } else { Turn::First });
             }
         };
-        let key = key.of_alterations();
-        let Some(first) = caller.earlier_try(key).await.map_err(status)? else { return Ok(None) };
-        let is_whole = settings.len() == 1 && matches!(first.change, NameChange::Alter(Alteration { is_uncertain: false, .. }));
-        Ok(Some(is_whole && caller.take_earlier_try(key).await.map_err(status)?.is_some()))
+        let Some(first) = caller.earlier_try(key).await.map_err(status)? else { return Ok(Turn::First) };
+        let has_one_step = matches!(change, Change::Alteration(_, settings) if settings.len() == 1);
+        let is_whole = has_one_step && matches!(first.change, NameChange::Alter(Alteration { is_uncertain: false, .. }));
+        let is_done = is_whole && caller.take_earlier_try(key).await.map_err(status)?.is_some();
+        Ok(if is_done { Turn::Done } else { Turn::Repeat })
+    }
+
+    /// Ends the record that this session or an earlier one has left in a slot.
+    async fn end_any_record(&mut self, slot: u64) -> Result<(), NtStatus> {
+        if self.session()?.slots.take(slot) || self.has_inherited_record(slot).await? { self.end_record(slot) } else { Ok(()) }
     }
 
     /// Like [`begin_change`](Context::begin_change), for a new special file.
@@ -134,18 +145,18 @@ impl Context {
         Ok(())
     }
 
-    /// Ends this session's records that an open without a key outdates: in the folder of an entry
-    /// that it may make, and of a file that it may write. The end shares a log entry with the open.
-    pub(crate) fn begin_open(&mut self, share: &Share, path: &SmbPath, request: &CreateRequest<'_>) -> Result<(), NtStatus> {
-        let may_create = !matches!(request.disposition, Some(CreateDisposition::Open | CreateDisposition::Overwrite));
-        let writing = AccessMask::WRITE_DATA | AccessMask::APPEND_DATA | AccessMask::GENERIC_WRITE | AccessMask::GENERIC_ALL;
-        let folder = path.parent().filter(|_| may_create);
-        let file = request.desired_access.intersects(writing).then_some(path);
-        for outdated in folder.iter().chain(file) {
-            let slot = self.slot_of(share, outdated)?;
+    /// Ends the records that an open without a key outdates: in the folder of an entry that it may
+    /// make, and of a file that it may write. The end shares a log entry with the open.
+    pub(crate) async fn begin_open(&mut self, share: &Share, path: &SmbPath, request: &CreateRequest<'_>) -> Result<(), NtStatus> {
+        if !matches!(request.disposition, Some(CreateDisposition::Open | CreateDisposition::Overwrite)) {
+            let slot = self.slot_of(share, &path.parent().unwrap_or_default())?;
             if self.session()?.slots.take(slot) {
                 self.end_record(slot)?;
             }
+        }
+        let writing = AccessMask::WRITE_DATA | AccessMask::APPEND_DATA | AccessMask::GENERIC_WRITE | AccessMask::GENERIC_ALL;
+        if request.desired_access.intersects(writing) {
+            self.end_any_record(self.slot_of(share, path)?).await?;
         }
         Ok(())
     }
@@ -154,7 +165,7 @@ impl Context {
     /// entry is made, because Linux opens an existing file without the folder's lock.
     pub(crate) async fn forget_inherited_record(&mut self, share: &Share, path: &SmbPath) -> Result<(), NtStatus> {
         let slot = self.slot_of(share, &path.parent().unwrap_or_default())?;
-        // A request with a key has just put its own record into this slot, and that must stay.
+        // A new special file has just put its own record into this slot, and that must stay.
         if self.compound.records.recorded_slot != Some(slot) && self.has_inherited_record(slot).await? {
             self.end_record(slot)
         } else {
