@@ -13,7 +13,7 @@ use files::posix::{FileType, Inode, InodeAttributes};
 use files::{Audited, Caller};
 
 pub(crate) use self::decode::Request;
-use self::decode::{Action, Creation};
+use self::decode::Action;
 use super::attributes;
 use super::serving::{Attempt, Incoming, Task};
 use crate::entries::stale;
