@@ -42,8 +42,8 @@ use tenure_boxed::boxed;
 use tenure_sdk::Admin;
 use tokio::sync::{Notify, watch};
 
+pub(crate) use self::calls::Calls;
 pub use self::calls::LateChange;
-pub(crate) use self::calls::{Call, Calls};
 pub use self::console::{ClusterOpen, ClusterSession, Console, is_at_or_below, is_wanted, means_user};
 pub use self::fencing::{Busy, FenceOrders};
 use self::list::List;
@@ -340,6 +340,10 @@ impl NearShares for Shares {
             pb::ShareStatus { id, name, served: served.is_some(), hangs, confirmed, established, problems, file_system }
         };
         self.iter().map(status).collect()
+    }
+
+    fn are_awaited(&self) -> bool {
+        self.source.get().is_some_and(|source| !source.has_caught_up())
     }
 
     fn custody(&self) -> lease::CustodyCounts {

@@ -49,6 +49,9 @@ pub trait NearShares: Debug + Send + Sync {
     /// The state of each share. It comes from memory, so a file system that hangs does not hold it up.
     fn statuses(&self) -> Vec<pb::ShareStatus>;
 
+    /// True until the server has the catalog's shares, after the node's start.
+    fn are_awaited(&self) -> bool;
+
     /// True if each share is served and its file system answers.
     fn all_work(&self) -> bool;
 
@@ -117,6 +120,11 @@ impl NearTable {
         if self.0.progress().wait_for(|progress| progress.rule_level >= SERVING_SINCE).await.is_err() {
             std::future::pending::<()>().await;
         }
+    }
+
+    /// The rule level that this node's table has reached.
+    pub fn rule_level(&self) -> u32 {
+        self.0.progress().borrow().rule_level
     }
 
     /// The table's [seed](lease::State::seed). Waits until this node has applied the start of a server, because the seed is final from then on.

@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import shutil
 import stat
 import statistics
 import struct
@@ -89,6 +90,16 @@ def set_up_key(lab: Lab) -> None:
     has(run("ceph", "auth", "get", "client.tenure-fence"), 'mds = "allow *"', "blocklistop=rm")
 
 
+def init_sets_the_key_up() -> None:
+    own, etc = folder("node"), folder("etc")
+    etc.chmod(0o755)
+    shutil.copyfile(os.environ["CEPH_CONF"], etc / "ceph.conf")
+    with_ceph = ("unshare", "--mount", "sh", "-c", f'mount --bind {etc} /etc/ceph && exec "$@"', "sh")
+    place = ("--listen", "127.0.0.1", "--config", own / "tenure.toml", "--state", own / "state")
+    has(run(*with_ceph, os.environ["TENURE_BINARY"], "init", *place), "its key for the fence on CephFS")
+    has((etc / "ceph.client.tenure-fence.keyring").read_text(), run("ceph", "auth", "get-key", "client.tenure-fence"))
+
+
 def check_setup_names_a_key_that_ceph_cannot_decode() -> None:
     """No release knows this cipher, so each treats the key as an old one treats aes256k."""
     own = folder("ceph")
@@ -103,6 +114,7 @@ def check_setup_names_a_key_that_ceph_cannot_decode() -> None:
 
 def check_ceph_evicts_a_lost_mount_and_the_node_comes_back() -> None:
     with Lab(STORAGES["ceph"]) as lab:
+        init_sets_the_key_up()
         set_up_key(lab)
         lab.serve([SHARE])
         lab.await_fences("Ceph evicts client.")
@@ -117,14 +129,28 @@ def check_ceph_evicts_a_lost_mount_and_the_node_comes_back() -> None:
         equal((writers.damaged(), findings(lab, "late write")), ([], []))
 
 
-def check_gluster_without_a_fence_resets_its_connections_and_reports_a_late_write() -> None:
+def await_long_wait(lab: Lab) -> None:
+    """The wait is longer than any time after which a leader acts on a silent node or a hung call."""
+    until("the files have waited for 40 s", lambda: [fence for fence in fences(lab) if fence["waited_ms"] > 40_000], 2 * PATIENCE)
+
+
+def check_gluster_without_a_fence_keeps_the_files_waiting() -> None:
     with Lab(partial(mounts.gluster, name="unfenced")) as lab:
         lab.serve([SHARE])
         lab.await_fences("fence.command is not set")
         assert "has no fence" in lab.tenure("fence", "test", "n2", "--yes").stderr
-        no_file_is_damaged(lab, "cable")
+        for fault in ("cable", "pause-mount"):
+            with writers_on(lab, 2) as writers:
+                with lab.loss(fault, 2):
+                    await_long_wait(lab)
+                    equal((fault, writers.moved), (fault, set()))
+                    has(lab.ask("status", on=1), writers.top, "tenure fence confirm n2")
+                writers.go_on_elsewhere()
+            equal((fault, writers.damaged(), findings(lab, "late write")), (fault, [], []))
+        # The operator is wrong here, because the machine still runs.
         with writers_on(lab, 2) as writers, lab.paused_mount(2):
             until("status names the files that wait", lambda: [fence["state"] for fence in fences(lab)] == ["waiting"])
+            lab.do("fence", "confirm", "n2", "--yes")
             writers.go_on_elsewhere()
         logged(partial(lab.log, 2), "a change has landed late")
         assert any(f"a write of 8 bytes at offset 0 has landed late in '{writers.top}" in found for found in findings(lab, "late write"))

@@ -1,14 +1,16 @@
-"""Checks that a quarantine ends with the last job of the lost incarnation (docs/losses.md)."""
+"""Checks that a quarantine ends with a proof, and with nothing else (docs/losses.md)."""
 
 import threading
+from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 
 from harness import mounts
 from harness.forms import Forms
-from harness.host import has, until
+from harness.host import PATIENCE, equal, has, until
 from harness.machines import NODES
 from harness.raw_smb import (
     MAY_DELETE,
+    MAY_WRITE,
     NEW,
     RENAME,
     SET,
@@ -79,3 +81,33 @@ def check_a_request_of_a_lost_incarnation_does_not_wait_for_its_own_quarantine()
         until("the quarantine has ended", lambda: not lab.status().get("fences"))
         for host in HOSTS:
             Returning("plain", host).surely(partial(Smb.put, path=f"folder/through-{host}"))
+
+
+def lose_n2_with_open_file(lab: Lab, name: str) -> Future[None]:
+    """No watcher reports the death. Returns a read of the file that has waited for longer than a fence would."""
+    writer = Smb("alice", "available", HOSTS[1])
+    writer.write(writer.open(name, MAY_WRITE, NEW))
+    lab.kill_with_watchers(2)
+    until("the file is in quarantine", lambda: lab.status().get("fences"))
+    read = ThreadPoolExecutor(1).submit(Returning("available", HOSTS[0]).surely, partial(Smb.get, path=name))
+    (fence,) = until("the file waits", lambda: [fence for fence in lab.status().get("fences", []) if fence["waited_ms"] > 15_000])
+    equal((fence["node"], fence["lacks_fence"], read.done()), ("n2", True, False))
+    return read
+
+
+def check_without_a_fence_files_wait_for_a_restart_or_for_an_operator() -> None:
+    with Lab(lambda _: mounts.fuse()) as lab:
+        lab.serve(["available"])
+        lab.await_fences("fence.command is not set")
+        Smb("alice", "available", HOSTS[0]).make_folder("elsewhere")
+        read = lose_n2_with_open_file(lab, "first")
+        for text in (lab.ask("status"), lab.page(1, "/")):
+            has(text, "first", "No fence covers n2", "tenure fence confirm n2")
+        Smb("alice", "available", HOSTS[0]).put("elsewhere/other")
+        lab.settle()
+        read.result(PATIENCE)
+
+        read = lose_n2_with_open_file(lab, "second")
+        lab.do("member", "remove", "n2")
+        lab.do("fence", "confirm", "n2", "--yes")
+        read.result(PATIENCE)

@@ -104,9 +104,8 @@ def tokens_in(text: str) -> list[str]:
 
 
 def blocks_of(page: str) -> list[list[str]]:
-    """The page's commands. The fence's setup is left out, because these machines have no Ceph."""
     blocks = re.findall(r"```sh\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)
-    return [[line for line in block.splitlines() if not line.startswith("tenure fence setup")] for block in blocks]
+    return [block.splitlines() for block in blocks]
 
 
 def check_the_readme_and_the_page_for_clients() -> None:

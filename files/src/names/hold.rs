@@ -147,12 +147,13 @@ impl Share {
     ) -> Result<()> {
         let (service, share, underway) = (Arc::clone(&caller.service), Arc::clone(self), caller.service.changes.token());
         let work = move || {
-            let _call = service.shares.fencing.calls.begin_name_change(&share.volume, || Arc::clone(&path));
+            let calls = &service.shares.fencing.calls;
+            let name_change = calls.begin_name_change(&share.volume, || Arc::clone(&path));
             let permit = || service.allows();
             let begun = Instant::now();
             let changed = if permit() { change(&share, &permit) } else { Err(storage::Error::Unavailable) };
-            if changed.is_ok() && service.is_lost() && share.volume.mount().is_remote() {
-                service.shares.fencing.calls.report_late(&share.config(), &path, None, begun.elapsed());
+            if changed.is_ok() && name_change.is_some() && calls.is_late(share.volume.id(), begun) {
+                calls.report_late(&share.config(), &path, None, begun.elapsed());
             }
             hold.end(&changed);
             drop(underway);

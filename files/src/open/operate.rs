@@ -5,7 +5,6 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use lease::{ForeignAccess, Operation, Rejection};
-use rustix::io::Errno;
 use storage::{Handle, Kind};
 use tenure_boxed::boxed;
 
@@ -13,9 +12,7 @@ use super::Open;
 use super::stored::NeededSync;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
-use crate::service::Service;
 use crate::share::Cost;
-use crate::shares::Call;
 use crate::terms::AccessMask;
 
 /// How long after the table was asked a file may be changed on the strength of its answer. A process that was stopped in between does not know it;
@@ -199,9 +196,10 @@ impl Open {
                 if asked.elapsed() > holds {
                     Ok(Attempt::TooLate(change))
                 } else if service.allows() && !(call.is_some() && share.is_withdrawn()) {
+                    let begun = Instant::now();
                     let changed = archive.set(handle, change(handle));
                     let changed = changed.and_then(|changed| needed_sync.store(handle, mark, with_names).map(|()| changed));
-                    if changed.is_ok() && call.as_ref().is_some_and(|call| has_landed_late(call, &service, handle)) {
+                    if changed.is_ok() && call.is_some() && service.shares.fencing.calls.is_late(share.volume.id(), begun) {
                         service.shares.fencing.calls.report_late(&share.config(), &handle.table_path(), range, asked.elapsed());
                     }
                     changed.map(Attempt::Made)
@@ -297,12 +295,6 @@ impl Open {
         let access = ForeignAccess { file: self.key.clone(), parent: Some(parent), operation: operation.clone() };
         Ok(caller.service.table.foreign_access(&access).await?)
     }
-}
-
-/// True if a change has reached the storage, and its file may have passed to another node before.
-fn has_landed_late(call: &Call, service: &Service, handle: &Handle) -> bool {
-    // An evicted mount of CephFS can still take a write into its cache. Only the sync shows that it goes no further.
-    (service.is_lost() || call.is_overtaken()) && handle.flush() != Err(Errno::SHUTDOWN.into())
 }
 
 /// The effect of an operation on its file's archive attribute.

@@ -20,6 +20,9 @@ use crate::terms::AccessMask;
 
 /// How long a thread asks for a lock. It is longer than the life of a dead holder, and shorter than the minute that clients wait.
 const LOCK_WAIT_MAX: Duration = Duration::from_secs(30);
+/// How long a thread waits for a lock in quarantine. That can last for days, and the share's other
+/// files need the thread.
+const PARKED_MAX: Duration = Duration::from_secs(60);
 /// The pause between two tries grows with the wait, from the first to the second.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(50));
 /// The user and the path under which operators see such locks.
@@ -130,7 +133,8 @@ impl Service {
         let alone = lease::Open { parent: Some(file.file), file, name, access, share: Share(0), lease, ..lease::Open::default() };
         loop {
             let session = self.own_session().await?;
-            match self.table.open(lease::Open { session, ..alone.clone() }).await {
+            let answer = tokio::time::timeout(PARKED_MAX, self.table.open(lease::Open { session, ..alone.clone() })).await;
+            match answer.map_err(|_| CallError::Rejected(Rejection::Cancelled))? {
                 Ok(opened) => {
                     let lease = opened.lease.filter(|lease| lease.state.handles()).and(key);
                     return Ok(Lock { file: alone.file, session, open: opened.open, lease });

@@ -39,6 +39,9 @@ struct Known {
     names: BTreeMap<u64, (VolumeId, Arc<str>, Instant)>,
     /// The table's answers from before this time allow no further change.
     void_before: Option<Instant>,
+    /// The node's files have last passed to other nodes by this time, after a fence or on an
+    /// operator's word.
+    fenced_at: Option<Instant>,
     /// The threads of each remote volume, also of those that the node no longer serves.
     threads: Vec<(VolumeId, Threads)>,
     /// The volumes whose mounts the leader evicts before their files pass to another node.
@@ -52,8 +55,6 @@ struct Change {
     file: FileKey,
     session: SessionId,
     begun: Instant,
-    /// The leader has stopped waiting for it.
-    is_overtaken: bool,
 }
 
 /// A change through an open, a sync, or a change of names. The call counts as under way until this
@@ -62,12 +63,6 @@ struct Change {
 pub(crate) struct Call {
     calls: Arc<Calls>,
     number: u64,
-}
-
-impl Call {
-    pub(crate) fn is_overtaken(&self) -> bool {
-        self.calls.0.lock().changes.get(&self.number).is_some_and(|change| change.is_overtaken)
-    }
 }
 
 impl Drop for Call {
@@ -92,7 +87,7 @@ impl Calls {
 
     fn add_change(self: &Arc<Self>, known: &mut Known, file: &FileKey, session: SessionId) -> Call {
         known.last_number += 1;
-        known.changes.insert(known.last_number, Change { file: file.clone(), session, begun: Instant::now(), is_overtaken: false });
+        known.changes.insert(known.last_number, Change { file: file.clone(), session, begun: Instant::now() });
         Call { calls: Arc::clone(self), number: known.last_number }
     }
 
@@ -123,9 +118,15 @@ impl Calls {
         earlier.map(|change| (change.file.clone(), change.session, change.begun)).collect()
     }
 
-    /// Each change that began before this time is reported as late when it returns.
-    pub(super) fn overtake(&self, time: Instant) {
-        self.0.lock().changes.values_mut().for_each(|change| change.is_overtaken |= change.begun <= time);
+    pub(super) fn note_fenced(&self) {
+        self.0.lock().fenced_at = Some(Instant::now());
+    }
+
+    /// True if a change that began at this time and returns now has outlasted its quarantine. On an
+    /// evictable mount it has landed in time, because the eviction would have failed it.
+    pub(crate) fn is_late(&self, volume: VolumeId, begun: Instant) -> bool {
+        let known = self.0.lock();
+        known.fenced_at.is_some_and(|fenced_at| begun <= fenced_at) && !known.evictable.contains(&volume)
     }
 
     pub(super) fn add_volume(&self, volume: VolumeId, threads: Threads) {
@@ -159,11 +160,8 @@ impl Calls {
         self.0.lock().evictable.contains(&volume)
     }
 
-    /// Reports a change that has returned late. On an evictable mount it has landed in time, because an eviction would have failed it.
+    /// Reports a change that [is late](Self::is_late).
     pub(crate) fn report_late(&self, share: &ShareConfig, path: &str, range: Option<ByteRange>, took: Duration) {
-        if self.is_evictable(share.volume) {
-            return;
-        }
         let share = share.name.as_str();
         let (offset, length) = range.map(|range| (range.offset, range.length)).unzip();
         tracing::error!(

@@ -126,6 +126,11 @@ impl Shares {
         self.fencing.has_quarantine.send_replace(has_any);
     }
 
+    /// Says that the cluster counts this node as fenced. A change that still lands is late.
+    pub fn note_fenced(&self) {
+        self.fencing.calls.note_fenced();
+    }
+
     /// Says which mounts the leader can evict.
     pub fn note_evictable(&self, is_evictable: impl Fn(&CephMount) -> bool) {
         let slots = self.iter().filter(|slot| matches!(slot.storage(), Some(Storage::Ceph(mount)) if is_evictable(&mount)));
@@ -231,10 +236,8 @@ impl Shares {
     }
 
     /// Waits a moment for the calls of ended sessions, and of the incarnations up to `lost`. Returns those that are left. No further one begins.
-    ///
-    /// A change that has been under way for `overtaken_after` is reported as late when it returns.
     #[boxed]
-    pub async fn await_calls(&self, lost: Option<Incarnation>, overtaken_after: Duration) -> Busy {
+    pub async fn await_calls(&self, lost: Option<Incarnation>) -> Busy {
         self.store_writes_of_ended_sessions().await;
         let (calls, service) = (&self.fencing.calls, self.service());
         let now = calls.void_answers();
@@ -247,9 +250,6 @@ impl Shares {
                 let all: Vec<_> =
                     changes.iter().map(|(file, _, begun)| (file.volume, *begun)).chain(work.iter().copied()).collect();
                 let longest = all.iter().map(|(volume, begun)| now - self.blamed_since(*volume, *begun)).max().unwrap_or_default();
-                if longest >= overtaken_after {
-                    calls.overtake(now);
-                }
                 let (files, volumes) = (changes.into_iter().map(|(file, ..)| file), all.into_iter().map(|(volume, _)| volume));
                 return Busy { files: files.collect(), of_lost: !work.is_empty(), volumes: volumes.collect(), longest };
             }

@@ -17,6 +17,9 @@ pub trait ShareSource: Debug + Send + Sync {
     /// Waits until the node follows every change that the cluster has made so far.
     fn catch_up(&self) -> BoxFuture<'_, ()>;
 
+    /// True once the node has caught up since its start.
+    fn has_caught_up(&self) -> bool;
+
     /// Resolves when the node may have missed a change. It must not serve clients from then on.
     fn fall_behind(&self) -> BoxFuture<'_, ()>;
 

@@ -15,7 +15,7 @@ use crate::state::{File, Index, Keyed, Parked, State, Waiting};
 use crate::time::LogTime;
 
 /// Paths that a [`Quarantine`] names.
-const PATHS_MAX: usize = 5;
+const PATHS_MAX: usize = 100;
 
 /// Which of a server's records it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

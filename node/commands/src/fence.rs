@@ -1,8 +1,7 @@
 //! `tenure fence`.
 
-mod setup;
+pub(crate) mod setup;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -32,7 +31,7 @@ pub enum Fence {
     Setup(FenceSetup),
     /// Fence a node now, as the leader would if it were lost; its clients move to other nodes
     Test(FenceOne),
-    /// Say that a machine is off although its fence has failed, so that its files pass to other nodes
+    /// Say that a machine without a working fence is off, so that its files pass to other nodes
     Confirm(FenceOne),
 }
 
@@ -55,16 +54,15 @@ pub(crate) async fn run(verb: &Fence) -> Result<(), Failure> {
         Fence::Test(asked) | Fence::Confirm(asked) => asked,
     };
     let cluster = super::remote::cluster(&asked.remote)?;
-    let (_, addresses) = nodes::members(&cluster).await.map_err(Failure::unanswered)?;
-    if !addresses.contains_key(&asked.node.0.get()) {
-        return Err(Failure::Refused(format!("{} is not a member", asked.node)));
-    }
-    let done =
-        if matches!(verb, Fence::Test(_)) { test(&cluster, &addresses, asked).await? } else { confirm(&cluster, asked).await? };
+    let done = if matches!(verb, Fence::Test(_)) { test(&cluster, asked).await? } else { confirm(&cluster, asked).await? };
     print(&done, asked.remote.output)
 }
 
-async fn test(cluster: &Admin, addresses: &BTreeMap<u64, String>, asked: &FenceOne) -> Result<Done, Failure> {
+async fn test(cluster: &Admin, asked: &FenceOne) -> Result<Done, Failure> {
+    let (_, addresses) = nodes::members(cluster).await.map_err(Failure::unanswered)?;
+    if !addresses.contains_key(&asked.node.0.get()) {
+        return Err(Failure::Refused(format!("{} is not a member", asked.node)));
+    }
     let (node, report) = (asked.node.0, survey(cluster, asked.remote.timeout.0).await?);
     let is_up = report.members.iter().any(|member| member.up && member.node == node.to_string());
     if is_up && report.survives_failures.is_none_or(|failures| failures == 0) {
@@ -82,7 +80,7 @@ async fn test(cluster: &Admin, addresses: &BTreeMap<u64, String>, asked: &FenceO
     let number = cluster.test_fence(&endpoint, request).await?.number;
     let (quick, deadline) = (cluster.clone().within(ANSWER_WITHIN), Instant::now() + OUTCOME_WITHIN);
     while Instant::now() < deadline {
-        let outcomes = nodes::fencing(&quick, addresses).await.into_values().flatten().flat_map(|answer| answer.outcomes);
+        let outcomes = nodes::fencing(&quick, &addresses).await.into_values().flatten().flat_map(|answer| answer.outcomes);
         let outcomes = outcomes.filter(|outcome| (outcome.node, outcome.number) == (node.get(), number));
         match outcomes.max_by_key(|outcome| outcome.succeeded) {
             Some(pb::FenceOutcome { succeeded: true, text, took_ms, .. }) => {
@@ -99,6 +97,7 @@ async fn test(cluster: &Admin, addresses: &BTreeMap<u64, String>, asked: &FenceO
     )))
 }
 
+/// The node need not be a member, because files also wait for a node that has been removed.
 async fn confirm(cluster: &Admin, asked: &FenceOne) -> Result<Done, Failure> {
     let node = asked.node.0;
     confirmed(&asked.consent, &format!("If the machine of {node} can still reach the storage, it may overwrite newer data."))?;

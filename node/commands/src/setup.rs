@@ -24,6 +24,7 @@ use tokio::time::{Instant, sleep, timeout};
 use toml::Value;
 
 pub(crate) use self::restore::{Restore, restore};
+use crate::fence;
 
 const PORT: u16 = 7101;
 /// A shorter life would leave a node no time to renew its certificate.
@@ -101,17 +102,21 @@ struct SetUp {
     /// Only for a cluster's first node.
     #[serde(skip_serializing_if = "Option::is_none")]
     token: Option<String>,
+    /// The file with the key of Ceph's fence, if this command has written it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fence_keyring: Option<String>,
 }
 
 impl Report for SetUp {
     fn for_people(&self) -> String {
-        let SetUp { cluster, node, listen, config, token } = self;
+        let SetUp { cluster, node, listen, config, token, fence_keyring } = self;
         let start = if is_packaged(config) {
             "systemctl enable --now tenure".to_owned()
         } else {
             format!("tenure serve --config {}", config.display())
         };
-        let text = format!("This machine is {node} of cluster '{cluster}', at {listen}. Start the node:\n\n    {start}");
+        let fence = fence_keyring.as_ref().map(|path| format!(" {path} has its key for the fence on CephFS.")).unwrap_or_default();
+        let text = format!("This machine is {node} of cluster '{cluster}', at {listen}.{fence} Start the node:\n\n    {start}");
         token.iter().fold(text, |text, token| {
             format!("{text}\n\nThen run this on one other machine, within an hour. tenure token makes a token for each further one.\n\n    tenure join {token}")
         })
@@ -123,7 +128,7 @@ fn is_packaged(config: &Path) -> bool {
 }
 
 /// See `tenure init`.
-pub(crate) fn init(asked: &Init) -> Result<(), Failure> {
+pub(crate) async fn init(asked: &Init) -> Result<(), Failure> {
     let (machine, lifetime, node) = (&asked.machine, asked.certificate_lifetime.0, NodeId::new(1));
     if lifetime < LIFETIME_MIN {
         return Err(Failure::Usage(format!("--certificate-lifetime must be at least {LIFETIME_MIN:?}; the default is a year")));
@@ -140,7 +145,8 @@ pub(crate) fn init(asked: &Init) -> Result<(), Failure> {
     credentials::write(&state.join("tls").join(OPERATOR_FOLDER), &authority.issue(&[Role::Admin], lifetime)?)?;
     let members = format!("members = {{ {node} = {} }}", Value::from(listen.to_string()));
     let done = write(machine, &state, (&asked.cluster, node, listen), &members, &files, |text| text)?;
-    output::print(&SetUp { token: Some(token.text()), ..done }, machine.output)
+    let fence_keyring = fence::setup::for_new_node(&state).await;
+    output::print(&SetUp { token: Some(token.text()), fence_keyring, ..done }, machine.output)
 }
 
 /// See `tenure join`.
@@ -172,7 +178,9 @@ pub(crate) async fn join(asked: &Join) -> Result<(), Failure> {
     credentials::write(&state.join("tls").join(OPERATOR_FOLDER), &[])?;
     let restored = restore_id.map(|id| format!("\nrestore_id = {id}")).unwrap_or_default();
     let (join, files) = (format!("join = {}{restored}", Value::from(members)), authority::files(authority, &key, certificate));
-    output::print(&write(machine, &state, (&cluster, NodeId::new(node), listen), &join, &files, |text| text)?, machine.output)
+    let done = write(machine, &state, (&cluster, NodeId::new(node), listen), &join, &files, |text| text)?;
+    let fence_keyring = fence::setup::for_new_node(&state).await;
+    output::print(&SetUp { fence_keyring, ..done }, machine.output)
 }
 
 /// Shows the token to the cluster. The node is to listen on the address from which this machine reaches the cluster, unless the operator names one.
@@ -288,7 +296,7 @@ fn write(
         credentials::replace(&config, complete(text).as_bytes(), 0o644)
     };
     finish().map_err(|error| Failure::Refused(format!("cannot write the node's configuration {}: {error}", config.display())))?;
-    Ok(SetUp { cluster: cluster.to_owned(), node: node.to_string(), listen, config, token: None })
+    Ok(SetUp { cluster: cluster.to_owned(), node: node.to_string(), listen, config, token: None, fence_keyring: None })
 }
 
 /// Gives a file or a folder to the owner of the node's state. If that is root, systemd gives all of it to the service's user at the first start.

@@ -33,6 +33,7 @@ pub(super) async fn check(cluster: &Admin, timeout: Duration) -> Result<Diagnosi
 fn judge(report: &ClusterReport, answers: &BTreeMap<u64, pb::StatusResponse>) -> Diagnosis {
     let mut findings = [vec![quorum(report)], losses_by_a_stop(report), degrading_findings(report)].concat();
     findings.extend(report.members.iter().flat_map(member));
+    findings.extend(answers.values().filter(|answer| answer.awaits_shares).map(unknown_shares));
     findings.push(versions(report));
     findings.extend(next(report, answers));
     findings.extend(rules(report, answers));
@@ -74,6 +75,12 @@ fn member(member: &MemberReport) -> Vec<Finding> {
         say(Verdict::Bad, "table", format!("{lag} entries behind: wait until it has caught up"));
     }
     findings
+}
+
+/// A node that has just started lists no share, as if the operator had given it none.
+fn unknown_shares(answer: &pb::StatusResponse) -> Finding {
+    let found = "it has not read its shares from the catalog yet: try again".to_owned();
+    Finding::new(Verdict::Bad, &NodeId::new(answer.node).to_string(), "share", found)
 }
 
 fn versions(report: &ClusterReport) -> Finding {

@@ -98,6 +98,8 @@ fn no_node_may_stop_while_one_alone_has_a_share_or_an_address() {
     };
     assert_eq!([1, 2, 3].map(|last| served_up_to(last).verdict), [Verdict::Bad, Verdict::Warning, Verdict::Ok]);
     assert_eq!(found(&served_up_to(1), "share"), "only n1 serves 'a', which clients lose if n1 stops");
+    assert_eq!(served_up_to(0).verdict, Verdict::Bad, "the last node that has the folder may only hang for a moment");
+    assert_eq!(judged(&three, |answer| answer.awaits_shares = answer.node == 2).verdict, Verdict::Bad);
     let without_standby = judged(&three, |answer| {
         let (held, problem) = if answer.node == 1 { (true, "") } else { (false, "its link is down") };
         answer.addresses =

@@ -142,7 +142,7 @@ pub enum Verb {
 /// Runs the command to its end.
 pub fn run(verb: Verb) -> Result<(), Failure> {
     match verb {
-        Verb::Init(asked) => crate::setup::init(&asked),
+        Verb::Init(asked) => block_on(crate::setup::init(&asked)),
         Verb::Join(asked) => block_on(crate::setup::join(&asked)),
         Verb::Restore(asked) => block_on(crate::setup::restore(&asked)),
         Verb::Token(remote) => block_on(crate::token::run(&remote)),

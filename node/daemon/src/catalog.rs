@@ -54,6 +54,8 @@ pub(super) struct CatalogNode {
     pub(super) front: Option<Front>,
     /// The catalog that the SMB server follows. None until the node has caught up once.
     followed: tokio::sync::Mutex<Option<Catalog>>,
+    /// Set once the node has followed the newest catalog since its start.
+    caught_up: OnceLock<()>,
     /// The addresses that the last followed change has added or altered.
     new_addresses: Mutex<Vec<PoolAddress>>,
     /// Held during a change, so that the changes through one node do not refute each other.
@@ -117,6 +119,7 @@ impl CatalogNode {
             applied,
             front,
             followed,
+            caught_up: OnceLock::new(),
             new_addresses: Mutex::default(),
             changing,
             real_paths,

@@ -54,9 +54,6 @@ use tenure_common::config::{Config, FenceCommands};
 
 use super::catalog::CatalogNode;
 
-/// Without a fence, the leader waits so long for a node that answers and has a call that hangs. Clients wait for a minute.
-const UNFENCED_WAIT_MAX: Duration = Duration::from_secs(30);
-
 /// The fences as one node takes part in them.
 #[derive(Debug)]
 pub(super) struct FenceNode {

@@ -4,6 +4,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::time::Duration;
 
 use clap::Args;
 use identity::unix;
@@ -25,12 +26,14 @@ const KEYRING: &str = "/etc/ceph/ceph.client.tenure-fence.keyring";
 const UNDECODABLE_KEY: &str = "type=key val=";
 /// The user of the packaged service.
 const SERVICE_USER: &str = "tenure";
+const ADMIN: &str = "admin";
+const ANSWER_WITHIN: Duration = Duration::from_secs(20);
 
 /// The arguments of `tenure fence setup`.
 #[derive(Debug, Args)]
 pub struct FenceSetup {
     /// The Ceph user that may make keys
-    #[arg(long, value_name = "NAME", default_value = "admin")]
+    #[arg(long, value_name = "NAME", default_value = ADMIN)]
     ceph_user: String,
     /// The keyring of that Ceph user, if Ceph does not find it by itself
     #[arg(long, value_name = "FILE")]
@@ -116,11 +119,14 @@ struct SetupReport {
     file_systems: Vec<String>,
     /// The steps that are left to the operator.
     next_steps: Vec<String>,
+    /// The value of `fence.ceph` with which the node uses the key.
+    #[serde(skip)]
+    words: Vec<String>,
 }
 
 impl Report for SetupReport {
     fn for_people(&self) -> String {
-        let SetupReport { key, keyring, owner, file_systems, next_steps } = self;
+        let SetupReport { key, keyring, owner, file_systems, next_steps, .. } = self;
         let scope = if file_systems.is_empty() {
             "Ceph's monitors accept the key, but there is no CephFS to try it on yet".to_owned()
         } else {
@@ -177,6 +183,34 @@ pub(super) async fn run(asked: &FenceSetup) -> Result<(), Failure> {
     }
 }
 
+/// Sets the fence up for a new node, whose `state` belongs to the node's user, and returns the
+/// keyring's path. It leaves a keyring alone that was made elsewhere.
+///
+/// A failure is only a warning, because the node is complete without the key.
+pub(crate) async fn for_new_node(state: &Path) -> Option<String> {
+    if !Path::new(CONFIG).exists() || Path::new(KEYRING).exists() {
+        return None;
+    }
+    let setup = FenceSetup {
+        ceph_user: ADMIN.to_owned(),
+        ceph_keyring: None,
+        ceph_config: CONFIG.to_owned(),
+        write_to: KEYRING.to_owned(),
+        owner: None,
+        timeout: Period(ANSWER_WITHIN),
+        output: Format::Table,
+    };
+    let node = LocalNode { data: Some(state.to_owned()), ..LocalNode::default() };
+    match setup.set_up(&node).await {
+        Ok(SetupReport { keyring, words, .. }) if words == node.fence.ceph => return Some(keyring),
+        Ok(SetupReport { words, .. }) => {
+            eprintln!("warning: the fence on CephFS needs this below [fence] in the node's file: ceph = {words:?}")
+        }
+        Err(why) => eprintln!("warning: this node has no fence on CephFS until you run tenure fence setup: {why}"),
+    }
+    None
+}
+
 impl FenceSetup {
     async fn set_up(&self, node: &LocalNode) -> Result<SetupReport, SetupError> {
         let owner = self.owner_for(node)?;
@@ -204,7 +238,7 @@ impl FenceSetup {
         next_steps
             .push("Run tenure doctor, which checks each share's fence and mount. A node finds its key within 15 s.".to_owned());
         next_steps.push("Try the fence, as with: tenure fence test n2".to_owned());
-        Ok(SetupReport { key: KEY, keyring: self.write_to.clone(), owner: owner.name, file_systems, next_steps })
+        Ok(SetupReport { key: KEY, keyring: self.write_to.clone(), owner: owner.name, file_systems, next_steps, words })
     }
 
     fn owner_for(&self, node: &LocalNode) -> Result<Owner, SetupError> {

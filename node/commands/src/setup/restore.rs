@@ -76,8 +76,8 @@ pub(crate) async fn restore(asked: &Restore) -> Result<(), Failure> {
     );
     let complete = |text: String| former.map_or_else(|| text.clone(), |former| carried_over(former, &text, machine));
     let done = write(machine, &state, (&authority.cluster, node, listen), &members, &files, complete)?;
-    eprintln!("If the shares are on CephFS, run tenure fence setup on each new machine. A saved table has no key for the fence.");
-    output::print(&SetUp { token: Some(token.text()), ..done }, machine.output)
+    let fence_keyring = crate::fence::setup::for_new_node(&state).await;
+    output::print(&SetUp { token: Some(token.text()), fence_keyring, ..done }, machine.output)
 }
 
 fn unless_missing(result: std::io::Result<()>) -> std::io::Result<()> {

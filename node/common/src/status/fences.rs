@@ -7,7 +7,7 @@ use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use serde::Serialize;
 
-use crate::output::{count, printable, roughly};
+use crate::output::{count, printable, roughly, some_of};
 
 /// A node that answers releases its files sooner, as after each reconnect of a client.
 const WORTH_A_WORD: Duration = Duration::from_secs(1);
@@ -21,6 +21,8 @@ pub struct FenceReport {
     pub state: &'static str,
     /// Why the last attempt has failed.
     pub problem: Option<String>,
+    /// A mount of the node has no fence, so only the node itself or an operator can end the wait.
+    pub lacks_fence: bool,
     /// How long files have been waiting, in milliseconds.
     pub waited_ms: u64,
     /// Files and folders that wait.
@@ -36,7 +38,7 @@ impl FenceReport {
     pub fn all(leader: &pb::DescribeFencingResponse) -> Vec<FenceReport> {
         let pending =
             leader.pending.iter().filter(|fence| fence.under_way || Duration::from_millis(fence.waited_ms) >= WORTH_A_WORD);
-        let report = |pb::PendingFence { node, under_way, waited_ms, files, requests, paths, problem }| {
+        let report = |pb::PendingFence { node, under_way, waited_ms, files, requests, paths, problem, lacks_fence }| {
             let problem = Some(problem).filter(|problem: &String| !problem.is_empty());
             let state = if problem.is_some() {
                 "failed"
@@ -45,7 +47,7 @@ impl FenceReport {
             } else {
                 "waiting"
             };
-            FenceReport { node: NodeId::new(node).to_string(), state, problem, waited_ms, files, requests, paths }
+            FenceReport { node: NodeId::new(node).to_string(), state, problem, lacks_fence, waited_ms, files, requests, paths }
         };
         pending.cloned().map(report).collect()
     }
@@ -65,9 +67,16 @@ impl fmt::Display for FenceReport {
         let (files, waited) = (count(self.files, "file"), roughly(Duration::from_millis(self.waited_ms)));
         write!(f, "{}. Waiting for {waited}: {files} and {}", self.headline(), count(self.requests, "request"))?;
         if !self.paths.is_empty() {
-            write!(f, ", as on '{}'", printable(&self.paths.join("', '")))?;
+            write!(f, ", as on {}", some_of(self.paths.iter().map(|path| format!("'{}'", printable(path)))))?;
         }
-        let Some(problem) = &self.problem else { return Ok(()) };
-        write!(f, ". The leader tries again: {problem}. Or turn the machine off, and then run: tenure fence confirm {}", self.node)
+        let node = &self.node;
+        match &self.problem {
+            Some(problem) => write!(f, ". The leader tries again: {problem}")?,
+            None if self.lacks_fence => {
+                write!(f, ". No fence covers {node}, so they wait until its calls return or its machine restarts")?;
+            }
+            None => return Ok(()),
+        }
+        write!(f, ". Or turn the machine off, and then run: tenure fence confirm {node}")
     }
 }

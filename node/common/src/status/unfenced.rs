@@ -49,7 +49,7 @@ async fn warnings(cluster: &Admin, name: &str) -> Vec<String> {
             let warning = |(why, nodes): (String, Vec<String>)| {
                 let advice = if is_undecided(&why) { "; run tenure doctor in a minute" } else { "" };
                 format!(
-                    "no fence protects '{name}' on {}, so a write of a lost machine can land late: {why}{advice}",
+                    "no fence protects '{name}' on {}, so the files of a lost machine wait for an operator: {why}{advice}",
                     nodes.join(", ")
                 )
             };

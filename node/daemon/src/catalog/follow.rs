@@ -40,6 +40,10 @@ pub(crate) fn file_specs(config: &Config) -> Vec<ShareSpec> {
 pub(super) struct Source(pub(super) Arc<CatalogNode>);
 
 impl ShareSource for Source {
+    fn has_caught_up(&self) -> bool {
+        self.0.caught_up.get().is_some()
+    }
+
     fn catch_up(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.0.catch_up())
     }
@@ -91,6 +95,7 @@ impl CatalogNode {
             sleep(Duration::from_millis(10)).await;
         }
         self.follow_applied().await;
+        self.caught_up.get_or_init(|| ());
     }
 
     /// Waits until the file service follows every change that any node has answered.

@@ -1,11 +1,10 @@
 //! Decides the leader's next step for one node, as a pure function of the facts (docs/losses.md).
 //!
 //! A fence is like a power cut for the node's mounts. So a fence is right only if the machine has
-//! failed, and wrong if the storage has.
+//! failed, and wrong if the storage has. No length of time ends a quarantine: without a fence, the
+//! files wait for the node's word or for an operator's.
 
 use std::time::Duration;
-
-use super::UNFENCED_WAIT_MAX;
 
 /// How long a node with a live incarnation may stay silent, or have a call that hangs, before the
 /// leader fences it.
@@ -55,18 +54,28 @@ pub(super) enum Step {
     /// Ends the quarantine, because the node has answered that it has no calls.
     Release,
     Fence,
-    /// Ends the quarantine without a fence, although a write may land late or be lost.
-    GiveUp,
 }
 
 pub(super) fn decide(Facts { fences, is_lost, waited, answer }: Facts) -> Step {
     match answer {
         Answer::NoCalls => Step::Release,
         Answer::Calls { longest, hangs_alone: true } if fences.ends_calls && longest >= HANG_MAX => Step::Fence,
-        Answer::Calls { longest, .. } if !fences.has_any && longest >= UNFENCED_WAIT_MAX => Step::GiveUp,
         // A node with a live incarnation may only be slow, so it gets `HANG_MAX` to answer.
         Answer::Silent if (is_lost || waited >= HANG_MAX) && fences.has_any => Step::Fence,
-        Answer::Silent if is_lost || waited >= HANG_MAX => Step::GiveUp,
         Answer::Calls { .. } | Answer::Silent => Step::Wait,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_a_fence_only_the_word_of_the_node_ends_a_quarantine() {
+        let fences = Fences { has_any: false, ends_calls: false };
+        let step = |answer| decide(Facts { fences, is_lost: true, waited: Duration::MAX, answer });
+        assert_eq!(step(Answer::Silent), Step::Wait);
+        assert_eq!(step(Answer::Calls { longest: Duration::MAX, hangs_alone: true }), Step::Wait);
+        assert_eq!(step(Answer::NoCalls), Step::Release);
     }
 }

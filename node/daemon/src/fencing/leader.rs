@@ -15,7 +15,7 @@ use tenure_sdk::convert;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
-use super::decision::{Answer, Facts, Fences, Step, decide};
+use super::decision::{Answer, Facts, Fences, HANG_MAX, Step, decide};
 use super::mounts::Mounts;
 use super::{FenceNode, millis};
 use crate::program;
@@ -143,7 +143,7 @@ impl Case {
     }
 
     async fn step(&mut self, fencing: &Fencing, waited: Duration, is_alive: bool) -> Result<(), raft::Unavailable> {
-        let Quarantine { newest: through, lost, files, .. } = fencing.quarantine.clone().unwrap_or_default();
+        let Quarantine { newest: through, lost, .. } = fencing.quarantine.clone().unwrap_or_default();
         let (mounts, is_under_way) = (Mounts::decode(&fencing.mounts).unwrap_or_default(), fencing.phase == FencePhase::UnderWay);
         // An operator tests the fence, or an earlier leader's fence may be half done.
         if is_under_way && !self.has_failed {
@@ -169,20 +169,14 @@ impl Case {
                 self.has_failed = false;
                 self.enter(FenceOrder::Release { through, except: Vec::new() }).await
             }
-            Step::GiveUp if !is_under_way => {
-                let (node, files) = (mounts.node, count(files as u64, "file"));
-                self.node.tell(format!(
-                    "no fence protects the storage of {node}: the leader releases its {files}, and a write may land late"
-                ));
-                self.enter(FenceOrder::LoseWrites).await?;
-                self.enter(FenceOrder::Release { through, except: Vec::new() }).await
-            }
             Step::Wait if !is_under_way => {
-                sleep(if self.has_failed { RETRY_AFTER } else { ASK_EVERY }).await;
+                // A quarantine can last for days, and each round can cost a log entry.
+                let is_long = self.has_failed || waited >= 2 * HANG_MAX;
+                sleep(if is_long { RETRY_AFTER } else { ASK_EVERY }).await;
                 Ok(())
             }
             // The leader retries a fence that has begun, until it works or the node has no calls.
-            Step::Fence | Step::GiveUp | Step::Wait => {
+            Step::Fence | Step::Wait => {
                 // The table may have changed while the leader waited for the answer. The node may
                 // have stopped in order or begun a new incarnation. An operator may have confirmed
                 // the fence.
@@ -249,12 +243,13 @@ impl Case {
         let evicted = evictions.into_iter().collect::<Result<Vec<()>, String>>().map(|all| all.len() as u64);
         let said = |number| format!("Ceph has evicted {}", count(number, "mount"));
         match (evicted, mounts.has_command) {
-            (Ok(number), has_command) if number > 0 && (mounts.are_evictable() || !has_command) => Ok(said(number)),
+            (Ok(number), _) if number > 0 && mounts.are_evictable() => Ok(said(number)),
             (_, true) => {
                 may_have_begun.store(true, Ordering::SeqCst);
                 self.run_command(mounts.node).await
             }
-            (Ok(_), false) => Err("it has no fence".to_owned()),
+            (Ok(0), false) => Err("it has no fence".to_owned()),
+            (Ok(number), false) => Err(format!("{}, but the machine has another mount that no fence covers", said(number))),
             (Err(why), false) => {
                 // A node without a share of its own may lack the program or the key.
                 if self.node.front.is_none() {

@@ -117,6 +117,11 @@ impl Mounts {
         !self.has_other && self.ceph.iter().all(|(_, session)| session.is_some())
     }
 
+    /// True if a fence can end the node's access to all its storage.
+    pub(super) fn are_all_fenced(&self) -> bool {
+        self.has_command || self.are_evictable()
+    }
+
     /// True if a fence protects at least one mount.
     pub(super) fn have_fence(&self) -> bool {
         self.has_command || self.ceph.iter().any(|(_, session)| session.is_some())

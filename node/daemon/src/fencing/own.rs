@@ -71,6 +71,9 @@ impl FenceNode {
                     // The mount may get another address. The search waits until its shares, which are being withdrawn, work again.
                     search.due.values_mut().flatten().for_each(|due| *due = Instant::now() + Duration::from_secs(1));
                 }
+                if now.phase == FencePhase::Fenced {
+                    shares.note_fenced();
+                }
                 shares.suspend(now.phase != FencePhase::Armed);
                 own = Some(now);
             }

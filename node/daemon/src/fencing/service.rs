@@ -18,7 +18,7 @@ use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
 use super::mounts::Mounts;
-use super::{FenceNode, Table, UNFENCED_WAIT_MAX, millis, reach};
+use super::{FenceNode, Table, millis, reach};
 
 /// Files that an answer names. With more, the leader keeps all in quarantine.
 const FILES_NAMED_MAX: usize = 1024;
@@ -39,7 +39,8 @@ impl FenceNode {
         let Table { now, servers, .. } = self.table(Consistency::Stale).await.unwrap_or_default();
         let outcomes = self.outcomes.lock().clone();
         let pending = |fencing: &Fencing| {
-            let (node, under_way) = (Mounts::decode(&fencing.mounts)?.node, fencing.phase == FencePhase::UnderWay);
+            let mounts = Mounts::decode(&fencing.mounts)?;
+            let (node, under_way) = (mounts.node, fencing.phase == FencePhase::UnderWay);
             let quarantine =
                 fencing.quarantine.clone().or(under_way.then(|| lease::Quarantine { since: now, ..Default::default() }))?;
             let failure = outcomes.get(&node).filter(|last| under_way && last.number == fencing.fences && !last.succeeded);
@@ -51,6 +52,7 @@ impl FenceNode {
                 requests: quarantine.requests as u64,
                 paths: quarantine.paths.iter().map(ToString::to_string).collect(),
                 problem: failure.map(|last| last.text.clone()).unwrap_or_default(),
+                lacks_fence: !mounts.are_all_fenced(),
             })
         };
         let (node, pending) = (self.coordinator.node().get(), servers.values().filter_map(pending).collect());
@@ -108,8 +110,7 @@ impl FenceNode {
             let is_settled = self.settle_former_server(ServerId::new(request.server)).await;
             return pb::AwaitCallsResponse { any_file: !is_settled, ..Default::default() };
         };
-        let Busy { files, of_lost, volumes, longest } =
-            shares.await_calls(request.lost_incarnation.map(Incarnation::new), UNFENCED_WAIT_MAX).await;
+        let Busy { files, of_lost, volumes, longest } = shares.await_calls(request.lost_incarnation.map(Incarnation::new)).await;
         let is_ceph = |volume: &_| shares.of_volume(*volume).is_some_and(|slot| matches!(slot.storage(), Some(Storage::Ceph(_))));
         // The previous process may have left calls for any file, on a mount that may hang.
         let is_unsettled = !self.has_settled_restart.load(Ordering::Relaxed);

@@ -159,9 +159,9 @@ impl Run {
         match (self.fence_began, step) {
             (Some(began), _) if reaches_ceph && now >= began + EVICTION => (self.evicted, self.released) = (true, true),
             (Some(_), Step::Release) => self.released = !reaches_ceph && self.flaw != Some(Flaw::StopsAsking),
-            (None, Step::Release | Step::GiveUp) => self.released = true,
+            (None, Step::Release) => self.released = true,
             (None, Step::Fence) => self.fence_began = Some(now),
-            (Some(_), Step::Wait | Step::Fence | Step::GiveUp) | (None, Step::Wait) => {}
+            (Some(_), Step::Wait | Step::Fence) | (None, Step::Wait) => {}
         }
         if self.evicted && self.fault == Fault::StorageAway { Err(Violation::EvictsHealthyMount) } else { Ok(()) }
     }

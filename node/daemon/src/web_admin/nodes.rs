@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 use tenure_catalog::quoted;
-use tenure_common::output::count;
+use tenure_common::output::{count, printable};
 use tenure_common::status::{ClusterReport, MemberReport, or_dash};
 use tonic::Status;
 
@@ -85,6 +85,11 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
         h1 { "Node " (name) }
         p #summary class=(class) { (state) }
         (table_of(visit, &report, &clients, [member].into_iter()))
+        @for fence in report.fences.iter().filter(|fence| fence.node == name) {
+            h2 { "Files that wait for it" }
+            p { (fence.to_string()) }
+            ul { @for path in &fence.paths { li { code { (printable(path)) } } } }
+        }
         p.links { (link(&format!("/traffic#{name}"), "Its traffic")) }
         h2 { "Its clients" }
         (clients::session_list(visit, Some(name)).await?)

@@ -59,6 +59,7 @@ pub(super) fn status_to(status: &Status, coordinator: &Coordinator, options: &Se
         voters_change: *voters_change,
         shares: options.shares.iter().flat_map(|shares| shares.statuses()).collect(),
         reports_shares: true,
+        awaits_shares: options.shares.as_ref().is_some_and(|shares| shares.are_awaited()),
         witness: options.witness.clone(),
         addresses: options.pool.iter().flat_map(|pool| pool.statuses()).collect(),
     }

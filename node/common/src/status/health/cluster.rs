@@ -19,8 +19,9 @@ pub(super) fn check_cluster(report: &ClusterReport) -> Vec<Finding> {
         findings.push(Finding::new(Verdict::Bad, &member.node, "answers", found).degrading(silence, &member.node));
     }
     for fence in &report.fences {
-        let finding =
-            Finding::of_cluster(if fence.problem.is_some() { Verdict::Bad } else { Verdict::Warning }, "fence", fence.to_string());
+        let is_silent = report.member(&fence.node).is_none_or(|member| !member.up);
+        let needs_operator = fence.problem.is_some() || fence.lacks_fence && is_silent;
+        let finding = Finding::of_cluster(if needs_operator { Verdict::Bad } else { Verdict::Warning }, "fence", fence.to_string());
         findings.push(finding.with_notice(fence.to_string()).degrading(Trouble::Fence, fence.headline()));
     }
     for share in report.shares.iter().filter(|share| share.served_by.is_empty()) {

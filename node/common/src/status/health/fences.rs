@@ -24,7 +24,7 @@ pub(super) fn of_node(described: &pb::DescribeFencingResponse) -> Vec<Finding> {
             (false, _) => say(
                 Verdict::Warning,
                 "fence",
-                format!("no fence protects {names}, so a write of a lost machine can land late: {how}"),
+                format!("no fence protects {names}, so the files of a lost machine wait for an operator: {how}"),
             ),
         }
     }

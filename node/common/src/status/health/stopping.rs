@@ -8,7 +8,8 @@ use super::{Finding, Verdict};
 use crate::output::some_of;
 use crate::status::ClusterReport;
 
-/// One finding for each node that alone serves shares, or alone can have addresses.
+/// One finding for each node that alone serves shares, or alone can have addresses, and one for
+/// the shares that no node serves.
 pub fn losses_by_a_stop(report: &ClusterReport) -> Vec<Finding> {
     // The check only warns if the operator has arranged the loss: each other node is drained, or
     // lacks the share or address in its file.
@@ -31,5 +32,19 @@ pub fn losses_by_a_stop(report: &ClusterReport) -> Vec<Finding> {
     let findings = losses.into_iter().map(|((node, check, verdict), lost)| {
         Finding::new(verdict, node, check, format!("only {node} serves {}, which clients lose if {node} stops", some_of(lost)))
     });
-    findings.collect()
+    findings.chain(of_unserved_shares(report)).collect()
+}
+
+/// A share that no node serves at this moment may come back on one node alone, and nobody knows on
+/// which. Nodes that wait for the rule level serve only after the upgrade, and must not block it.
+fn of_unserved_shares(report: &ClusterReport) -> Option<Finding> {
+    let awaiting = rpc::Ready::AwaitsRuleLevel.to_string();
+    let awaits_level = report.members.iter().any(|member| member.serving.as_ref() == Some(&awaiting));
+    let unserved = report.shares.iter().filter(|share| share.served_by.is_empty() && !share.not_served_by.is_empty());
+    let names: Vec<String> = unserved.map(|share| quoted(&share.name)).collect();
+    if names.is_empty() || awaits_level {
+        return None;
+    }
+    let found = format!("no node serves {} now, so it is unknown which node can be spared", some_of(names));
+    Some(Finding::of_cluster(Verdict::Bad, "share", found))
 }

@@ -13,7 +13,7 @@ use crate::catalog::CatalogNode;
 const DATA_ACCESS: u32 = Access::READ_DATA | Access::EXECUTE | Access::WRITE_DATA | Access::APPEND_DATA | Access::DELETE;
 
 const IN_QUARANTINE: &str = "The file is in quarantine, because a node that has lost it may still change it. Every open waits until \
-    that node's calls to the storage have returned, or it is fenced.";
+    that node's calls to the storage have returned, or it is fenced. tenure status names the node.";
 
 /// An open whose share mode forbids an action. One that is surely in use comes first.
 fn conflicting_open<'a>(file: &'a FileInfo, action: &str) -> Option<&'a OpenInfo> {
