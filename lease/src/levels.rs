@@ -40,6 +40,10 @@ pub const RULE_LEVEL: u32 = 28;
 /// older rules, and takes part in Raft.
 pub const SERVING_SINCE: u32 = 27;
 
+/// From this rule level on every node reads the record of an ACL that is being changed.
+#[doc(hidden)]
+pub const ACL_TRANSITIONS_SINCE: u32 = 28;
+
 /// From this rule level on there are disputes.
 pub(crate) const DISPUTES_SINCE: u32 = 2;
 /// From this rule level on there is free use.

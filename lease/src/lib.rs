@@ -58,7 +58,7 @@ pub use id::{
 pub use intent::{EarlierTry, PlannedSpecial, RepeatCommand, RequestKey};
 pub use intent::{Intent, IntentCommand, NameChange, NewName, Settlement};
 #[doc(hidden)]
-pub use levels::FIRM_CUSTODY_SINCE;
+pub use levels::{ACL_TRANSITIONS_SINCE, FIRM_CUSTODY_SINCE};
 pub use levels::{CATALOG_SINCE, INTENTS_SINCE, PROMISES_SINCE, RULE_LEVEL, SERVING_SINCE};
 pub use nfs::{NfsCommand, NfsRequest};
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};

@@ -3,22 +3,24 @@
 import os
 import signal
 import stat
+import struct
 from functools import partial
 from pathlib import Path
 
-from harness import raw_nfs
+from harness import raw_nfs, raw_smb
 from harness.cluster import EXPORTED, UIDS, put
 from harness.host import PATIENCE, equal
 from harness.raw_nfs import opaque, words
-from harness.raw_smb import MAY_WRITE, NEW, Smb
+from harness.raw_smb import ALL, MAY_WRITE, NEW, Smb
 from harness.runner import Checks
 
-from once.clients import UNCHECKED, nfs_port, patiently
+from once.clients import PROTECTED_DACL, UNCHECKED, nfs_port, patiently
 from once.sweep import NEXT, SHARES, VICTIM, Sweep
 
 ALONE = "the power has to fail before the mount stores its changes"
 ALICE, TEAM = UIDS["alice"], 3000
 WRITE_THROUGH = 2
+OWNER_RIGHTS = struct.pack("<BB5xBI", 1, 1, 3, 4)
 # These are bits in the second word of an NFS 4 attribute mask.
 MODE, OWNER_GROUP = 1 << 1, 1 << 5
 
@@ -30,6 +32,9 @@ def make_files_by_smb(cluster: Sweep) -> None:
         client.write(file, through=True)
     for path in ("own/unsynced", "team/unsynced"):
         client.put(path, b"first")
+    only_owner = raw_smb.descriptor((OWNER_RIGHTS, ALL), control=PROTECTED_DACL)
+    with client.opened("private", MAY_WRITE, NEW, {b"SecD": only_owner}) as file:
+        client.write(file)
 
 
 def make_file_with_group_by_nfs() -> None:
@@ -66,6 +71,10 @@ def write_through_files_keep_their_mode(top: Path) -> None:
         equal((name, permissions(top / name)), (name, ("-rwxr--r--", ALICE, ALICE)))
 
 
+def a_file_with_an_acl_of_its_own_keeps_it(top: Path) -> None:
+    equal((top / "private").stat().st_mode & (stat.S_ISVTX | stat.S_IRWXG | stat.S_IRWXO), 0)
+
+
 def an_nfs_file_keeps_the_group_of_its_creation(top: Path) -> None:
     equal(permissions(top / "with-group"), ("-rw-r-----", ALICE, TEAM))
 
@@ -81,5 +90,5 @@ def checks() -> Checks:
         os.chown(put(top / "team", None, 0o770), 0, TEAM)
         make_files_and_cut_power(cluster)
         yield "unsynced files keep their owner", partial(unsynced_files_keep_their_owner, cluster, top)
-        for check in (write_through_files_keep_their_mode, an_nfs_file_keeps_the_group_of_its_creation):
+        for check in (write_through_files_keep_their_mode, a_file_with_an_acl_of_its_own_keeps_it, an_nfs_file_keeps_the_group_of_its_creation):
             yield check.__name__, partial(check, top)

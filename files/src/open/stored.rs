@@ -66,11 +66,12 @@ impl Open {
 
     /// `through` says that the request itself asks for a sync.
     pub(super) fn needed_sync(&self, operation: &Operation, through: bool) -> NeededSync {
-        if through || self.writes_through() {
-            return if matches!(operation, Operation::Write { .. }) { NeededSync::Data } else { NeededSync::Attributes };
+        let is_write = matches!(operation, Operation::Write { .. });
+        // After a failover, an NFS client resends its writes, but no other change.
+        if !(through || self.writes_through() || self.is_posix && !is_write) {
+            return NeededSync::None;
         }
-        // After a failover, an NFS client resends its writes, but not a change of the size.
-        if self.is_posix && matches!(operation, Operation::Resize { .. }) { NeededSync::Data } else { NeededSync::None }
+        if is_write { NeededSync::Data } else { NeededSync::Attributes }
     }
 
     /// Syncs an NFS client's allocation or hole, since the client resends neither after a failover.

@@ -68,11 +68,6 @@ pub struct NewAttributes {
 }
 
 impl NewAttributes {
-    /// True if these attributes have an owner or a group.
-    pub fn has_owner_or_group(self) -> bool {
-        self.uid.is_some() || self.gid.is_some()
-    }
-
     fn owners(self) -> OwnerChange {
         OwnerChange { uid: self.uid, gid: self.gid, mode: self.mode }
     }
@@ -145,7 +140,8 @@ impl Inode {
         if let Entry::Special(link) = &self.entry {
             let (volume, changed) = (self.share.volume.clone(), Arc::clone(link));
             let change = self.share.change_on_host(&caller.token, link, new.owners())?;
-            return self.change_in_folder(caller, link.parent, move || volume.change_special(&changed, &change, new.times())).await;
+            let set = move || volume.change_special(&changed, &change, new.times()).and_then(|()| volume.sync_special(&changed));
+            return self.change_in_folder(caller, link.parent, set).await;
         }
         let open = self.foreign(caller, AccessMask::WRITE_ATTRIBUTES)?;
         if new.owners() != OwnerChange::default() {
@@ -154,13 +150,6 @@ impl Inode {
             open.change_permissions(caller, set).await?;
         }
         open.set_times_once(caller, new.times()).await
-    }
-
-    /// Syncs the owner, the group and the ACL that an NFS client gave with a creation. The node
-    /// sets them after the file's first sync, so a power cut could undo them.
-    #[boxed]
-    pub async fn sync_first_permissions(&self, caller: &mut Caller<'_>) -> Result<()> {
-        self.run(caller, Cost::Long, |inode, _| Ok(inode.handle()?.flush_with_attributes()?)).await
     }
 
     fn check_setting(&self, token: &Token, new: NewAttributes) -> Result<()> {

@@ -109,6 +109,12 @@ pub(crate) fn of_new(token: &Token, folders: &[Vec<u8>], kind: Kind, asked: Opti
     new
 }
 
+/// True if a new file has no other ACL than the one that these folders hand down.
+pub(super) fn is_inherited(new: &Descriptor, folders: &[Vec<u8>], kind: Kind) -> bool {
+    let inherited = || said(folders)?.handed_down(kind, &new.owner, new.group_or_default());
+    !new.has_list() || inherited().is_some_and(|inherited| inherited.list == new.list)
+}
+
 /// What has been said of the last of these folders; none if nobody has ever set a list that reaches it.
 fn said(folders: &[Vec<u8>]) -> Option<Descriptor> {
     // Not by recursion: a path may have 2,047 folders.

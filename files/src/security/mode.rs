@@ -92,7 +92,7 @@ impl Share {
     pub(crate) fn change_owners(&self, token: &Token, handle: &Handle, change: OwnerChange) -> storage::Result<()> {
         let OwnerChange { uid, gid, mode } = change;
         if let Some(actor) = self.actor(token)? {
-            return handle.change_mode_and_owners(|rights: UnixRights| {
+            return handle.change_unix_rights(|rights: UnixRights| {
                 // The file may have been given away since the check.
                 self.check_unix_change(token, (rights.uid, rights.gid), change).map_err(|_| storage::Error::AccessDenied)?;
                 let is_member = actor.acts_in(gid.unwrap_or(rights.gid));

@@ -17,6 +17,11 @@ pub(super) fn last_of(folders: &[Vec<u8>]) -> storage::Result<UnixRights> {
     Ok(UnixRights::decode(folders.last().ok_or(AccessDenied)?))
 }
 
+/// With Windows permissions, a file that has lost its own ACL has the one that it inherits.
+fn windows_new(new: &Descriptor, folders: &[Vec<u8>], kind: Kind) -> NewFile {
+    NewFile { relies_on_rights: !file::is_inherited(new, folders, kind), ..NewFile::with_descriptor(kind, new.to_keep()) }
+}
+
 impl Share {
     /// The permissions of a file that an SMB client makes.
     pub(crate) fn new_file(
@@ -31,7 +36,7 @@ impl Share {
         }
         match self.actor(token)? {
             Some(actor) => self.unix_new(&actor, &last_of(folders)?, kind, asked, OwnerChange::default()),
-            None => Ok(NewFile::with_descriptor(kind, file::of_new(token, folders, kind, asked.as_ref()).to_keep())),
+            None => Ok(windows_new(&file::of_new(token, folders, kind, asked.as_ref()), folders, kind)),
         }
     }
 
@@ -57,7 +62,7 @@ impl Share {
             Some(mode) => new.note_x_of(mode, kind),
             None => {}
         }
-        Ok(NewFile::with_descriptor(kind, new.to_keep()))
+        Ok(windows_new(&new, folders, kind))
     }
 
     /// The permissions of a file that is made on a mount with `modefromsid` or `idsfromsid`. An id
@@ -83,7 +88,7 @@ impl Share {
         if let Some(mode) = meant.mode {
             new = self.inherited_within(new, folders, kind, mode)?.with_unix_numbers(&[(UnixNumber::Mode, mode)]);
         }
-        Ok(NewFile::with_descriptor(kind, new.to_keep()))
+        Ok(windows_new(&new, folders, kind))
     }
 
     /// With Windows permissions: gives a new file an ACL of its own, which its mode limits.
@@ -153,6 +158,8 @@ impl Share {
         };
         let exact = (!has_default || meant.mode.is_some()).then_some(mode);
         let mut rights = UnixChange { uid: Some(uid), gid: Some(gid), mode: exact, ..UnixChange::default() };
+        // The kernel applies a default ACL, which has the folder's ACL already.
+        let relies_on_rights = list.is_some() && (is_asked || !has_default || actor.lists_only);
         if let Some(mut list) = list {
             if list.owner.is_empty() {
                 list.owner = owner.to_vec();
@@ -160,12 +167,11 @@ impl Share {
             if let Some(mode) = meant.mode {
                 list = list.within_mode(mode, kind).ok_or(DescriptorTooLarge)?;
             }
-            // The kernel applies a default ACL, which has the folder's ACL already.
-            if !actor.lists_only && (is_asked || !has_default) {
+            if relies_on_rights && !actor.lists_only {
                 rights.acls = Some(HostFile { kind, uid, gid, mapped: &self.known_ids(actor, &list) }.acls(&list));
             }
             rights.descriptor = list.to_keep();
         }
-        Ok(NewFile { mode, rights })
+        Ok(NewFile { mode, rights, relies_on_rights })
     }
 }

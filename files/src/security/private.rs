@@ -38,6 +38,7 @@ impl Share {
             return Ok(NewFile {
                 mode,
                 rights: UnixChange { uid, gid, mode: Some(mode), acls, descriptor, ..UnixChange::default() },
+                relies_on_rights: true,
             });
         }
         // Only older nodes let the folders in a bin inherit from it.

@@ -1,5 +1,6 @@
 //! The cluster as the threads of a volume see it: its locks and its promises.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use lease::{FileKey, Folder, Subject};
@@ -59,6 +60,16 @@ impl Cluster for NodeCluster {
 
     fn want_names(&self, folder: Folder) {
         self.service().inspect(|service| service.want_promise_of(Subject::names, folder));
+    }
+
+    fn rule_level(&self) -> u32 {
+        self.service().map_or(lease::SERVING_SINCE, |service| service.near.rule_level())
+    }
+
+    fn shares_of_generation(&self, generation: u64) -> storage::Result<Vec<PathBuf>> {
+        let service = self.service().ok_or(storage::Error::Unavailable)?;
+        let slots = service.shares.iter().filter(|slot| slot.served_now().is_none_or(|share| share.volume.has_had(generation)));
+        Ok(slots.map(|slot| slot.config().path.clone()).collect())
     }
 }
 

@@ -1,6 +1,7 @@
 //! The locks and promises that a volume gets from the cluster whose nodes serve it.
 
 use std::fmt::Debug;
+use std::path::PathBuf;
 
 use lease::{FileKey, Folder, Incarnation, Subject};
 
@@ -22,6 +23,16 @@ pub trait Cluster: Debug + Send + Sync {
     /// Asks in the background for the promise of a folder's names, or renews it.
     fn want_names(&self, folder: Folder) {
         self.want_promise(Subject::names(folder));
+    }
+
+    /// A rule level that all nodes have reached. It says which stored formats they read.
+    fn rule_level(&self) -> u32 {
+        lease::RULE_LEVEL
+    }
+
+    /// The folders of the shares that may [have had](crate::Volume::has_had) this generation.
+    fn shares_of_generation(&self, _generation: u64) -> Result<Vec<PathBuf>> {
+        Ok(Vec::new())
     }
 }
 

@@ -16,6 +16,7 @@ pub(crate) mod ids;
 pub(crate) mod kept_times;
 pub(crate) mod large_attributes;
 pub(crate) mod migrate;
+mod other_share;
 pub(crate) mod record;
 pub(crate) mod security_descriptors;
 pub(crate) mod stat;

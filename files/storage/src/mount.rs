@@ -336,6 +336,15 @@ pub(super) fn is_btrfs(file: impl AsFd) -> Result<bool> {
     Ok(fstatfs(file)?.f_type == BTRFS)
 }
 
+/// Stores the attributes of the special files in a folder, which fsync(2) cannot take themselves.
+/// On ext4 the sync of any folder commits the whole journal, and spares the data of other files.
+pub(super) fn sync_entries_of(folder: impl AsFd) -> Result<()> {
+    if fstatfs(&folder)?.f_type != EXT4 {
+        sys::syncfs(&folder)?;
+    }
+    crate::data::flush::sync_folder(folder)
+}
+
 /// True on ext4 and XFS, whose quotas the node can read.
 pub(super) fn has_disk_quotas(file: impl AsFd) -> Result<bool> {
     Ok([EXT4, XFS].contains(&fstatfs(file)?.f_type))

@@ -56,7 +56,7 @@ fn warn_once(error: Errno) {
     WARNING.call_once(|| {
         tracing::warn!(
             %error,
-            "the node cannot make files with a user's ids, so a power cut can make root the owner of its newest files on CephFS; \
+            "the node cannot make files with a user's ids, so it has to sync each new file on CephFS; \
              it needs CAP_SETUID and CAP_SETGID: copy /usr/share/tenure/unix-permissions.conf to \
              /etc/systemd/system/tenure.service.d again, or give its container these capabilities"
         );

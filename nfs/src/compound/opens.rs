@@ -380,11 +380,7 @@ async fn prepare(
     }
     inode.set(caller, new).await?;
     let Some(how) = how else { return Ok(()) };
-    set_acl(caller, inode, &how.attributes).await?;
-    if new.has_owner_or_group() || how.attributes.acl()?.is_some() {
-        inode.sync_first_permissions(caller).await?;
-    }
-    Ok(())
+    set_acl(caller, inode, &how.attributes).await
 }
 
 /// Closes the opens in their order, and returns the first error. If the table does not answer,

@@ -20,33 +20,32 @@ impl Supervisor<'_> {
         if folder.abilities.remote || folder.abilities.read_only || unstored.orders.get().is_none() {
             return Ok(());
         }
-        let last = match self.on_path(WriteCache::last_of).await {
-            Err(storage::Error::DiskFull) => None,
-            last => last?,
-        };
+        let last = self.last_cache().await?;
         if last == Some(cache) {
             return Ok(());
         }
-        if let Some(running) = self.shares.running.get().filter(|_| last.is_some()) {
+        // A disk that was too full for the note may have lost a cache too.
+        if let Some(running) = self.shares.running.get() {
             let volume = self.slot.config().volume;
             let opens =
                 running.near.read_newest(move |state| state.unstored_opens(volume)).await.ok_or(storage::Error::Unavailable)?;
             // Another node may have noted the new cache meanwhile, and serve clients already. Their
             // opens may be among `opens`, and must not be reported as damaged.
-            if self.on_path(WriteCache::last_of).await? == last && !unstored.report(Writes::Lost, opens).await {
+            if self.last_cache().await? == last && !unstored.report(Writes::Lost, opens).await {
                 return Err(storage::Error::Unavailable);
             }
         }
         match self.on_path(move |path| cache.note_in(path)).await {
-            Err(storage::Error::DiskFull) => {
-                let share = &self.slot.config().name;
-                tracing::warn!(
-                    share,
-                    "the disk is too full for the node's note of its cache, so a power cut may lose writes in silence"
-                );
-                Ok(())
-            }
+            // Clients have to be able to make room.
+            Err(storage::Error::DiskFull) => Ok(()),
             noted => noted,
+        }
+    }
+
+    async fn last_cache(&self) -> storage::Result<Option<WriteCache>> {
+        match self.on_path(WriteCache::last_of).await {
+            Err(storage::Error::DiskFull) => Ok(None),
+            last => last,
         }
     }
 }

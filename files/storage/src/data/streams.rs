@@ -19,7 +19,7 @@ use crate::names::folder_lock::Guarded;
 use crate::names::name::Name;
 use crate::names::path::SmbPath;
 use crate::names::{entries, hidden_folder};
-use crate::sys::{self, AtFlags, FileType, Mode, OFlags, Statx, openat, renameat, unlinkat};
+use crate::sys::{self, AtFlags, FileType, Gid, Mode, OFlags, Statx, Uid, openat, renameat, unlinkat};
 use crate::volume::Volume;
 
 /// Named streams that a file has at most: what a client may list at once stays within one answer.
@@ -67,7 +67,11 @@ impl Handle {
         if self.stream.is_some() {
             return Ok(());
         }
-        self.volume.empty_stream_directory(self.id).map(drop)
+        if !self.volume.empty_stream_directory(self.id)? {
+            return Ok(());
+        }
+        // No flush of the file covers this folder, so a power cut could bring the streams back.
+        self.volume.stream_directory(self.id)?.map_or(Ok(()), flush::sync_folder)
     }
 
     /// Renames the stream that the handle is of (MS-FSA 2.1.5.15.12). The lease table goes by its id, and
@@ -224,20 +228,26 @@ impl Volume {
         Ok((stream, facts))
     }
 
-    /// Gives a file that the host has copied its own copies of the original's streams, unless it has streams already.
-    pub(crate) fn copy_streams(&self, original: FileId, copy: FileId) -> Result<()> {
-        let (Some(from), None) = (self.stream_directory(original)?, self.stream_directory(copy)?) else { return Ok(()) };
+    /// Gives a file that the host has copied or moved its own copies of the streams in the folder
+    /// `from`, unless it has streams already.
+    pub(crate) fn copy_streams(&self, from: &OwnedFd, copy: FileId) -> Result<()> {
+        if self.stream_directory(copy)?.is_some() {
+            return Ok(());
+        }
         let temporary = hidden_folder::unused_name();
         let to = hidden_folder::directory(self.streams(), &temporary)?;
-        let copied = directory::stream_names(&from)?.try_for_each(|name| {
+        let copied = directory::stream_names(from)?.try_for_each(|name| {
             let name = name?;
-            let (stream, _) = self.look_at_stream(&from, &name)?;
+            let (stream, facts) = self.look_at_stream(from, &name)?;
             mount::drop_pages(&stream)?;
             let mut new = sys::create_new(entries::path_of(&to).join(name.on_host()))?;
             sys::copy(&mut File::from(stream), &mut new)?;
+            if self.is_unix() {
+                sys::fchown(&new, Some(Uid::from_raw(facts.stx_uid)), Some(Gid::from_raw(facts.stx_gid)))?;
+            }
             Ok(sys::sync_all(&new)?)
         });
-        let copied = copied.and_then(|()| large_attributes::copy(&from, &to));
+        let copied = copied.and_then(|()| large_attributes::copy(from, &to));
         // All streams appear at once. Of several nodes that copy them, the first one's stay.
         let place = |()| Ok(renameat(self.streams(), &temporary, self.streams(), copy.to_string())?);
         let Err(error) = copied.and_then(|()| flush::sync_folder(&to)).and_then(place) else { return Ok(()) };

@@ -66,7 +66,13 @@ impl Handle {
                 Some(look) => self.descriptor_of_look(look),
                 None => self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors),
             },
-            Extra::ExtendedAttributes | Extra::Maker => self.volume.extra(&self.file, self.id, extra),
+            Extra::ExtendedAttributes => self.volume.extra(&self.file, self.id, extra),
+            Extra::Maker => match self.volume.extra(&self.file, self.id, extra) {
+                // A creation asks this about the file that has its name. "Not found" would tell its
+                // client that the folder is gone.
+                Err(error) if self.volume.means_deleted(error) => Ok(Vec::new()),
+                maker => maker,
+            },
         }
     }
 

@@ -7,7 +7,7 @@
 //! | --- | --- | --- | --- |
 //! | the current one | its own | the same | stays |
 //! | an earlier one | any | restored | stays, for the first file that claims it |
-//! | otherwise | | a copy | is new, and it gets copies of the streams |
+//! | otherwise | | a copy | is new, and it gets copies of the streams, also from another share |
 
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
@@ -20,6 +20,7 @@ use xxhash_rust::xxh3::xxh3_128;
 use super::bundle::Bundle;
 use super::generation::{self, Generations};
 use super::identity;
+use super::other_share::Origin;
 use super::stat::time_of;
 use crate::error::{Error, Result};
 use crate::mount;
@@ -247,7 +248,11 @@ impl Volume {
         } else {
             same.with_derived_id()
         };
-        self.copy_streams(old.id, new.id)?;
+        match self.stream_directory(old.id)? {
+            Some(streams) => self.copy_streams(&streams, new.id)?,
+            None if self.has_had(old.generation) => {}
+            None => self.fetch_from_other_share(file, facts, &Origin { id: old.id, generation: old.generation }, new.id)?,
+        }
         let stored = if found.bundle.is_some() {
             self.replace_id_of_bundled(file, facts, new)
         } else {

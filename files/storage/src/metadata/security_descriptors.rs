@@ -4,11 +4,14 @@
 //! one. It never changes and is never removed, so no mount can have a stale copy, and a file that the host copies keeps its list.
 
 use std::fmt::Write as _;
+use std::os::fd::OwnedFd;
 
+use rustix::io::Errno;
 use sha2::{Digest, Sha256};
 
 use crate::data::flush;
 use crate::error::{Error, Result};
+use crate::names::directory::open_directory;
 use crate::names::name::Name;
 use crate::names::{entries, hidden_folder};
 use crate::volume::Volume;
@@ -35,11 +38,19 @@ impl Volume {
         Ok([&[REFERENCE], &hash[..]].concat())
     }
 
+    /// Copies the descriptor that a value refers to from another share's hidden folder.
+    pub(super) fn copy_descriptor(&self, hidden: &OwnedFd, value: &[u8]) -> Result<()> {
+        let Some(hash) = hash_in(value) else { return Ok(()) };
+        let found = match open_directory(hidden, FOLDER) {
+            Err(Errno::NOENT) => None,
+            folder => hidden_folder::read(folder?, &name_of(hash))?,
+        };
+        found.map_or(Ok(()), |descriptor| self.store_descriptor(&descriptor).map(drop))
+    }
+
     /// The descriptor that the value of an attribute stands for.
     pub(crate) fn resolve_descriptor(&self, value: Vec<u8>) -> Result<Vec<u8>> {
-        let Some((&REFERENCE, hash)) = value.split_first().filter(|(_, hash)| hash.len() == Sha256::output_size()) else {
-            return Ok(value);
-        };
+        let Some(hash) = hash_in(&value) else { return Ok(value) };
         // A reference is no descriptor, so a file whose list is missing is closed to all but administrators.
         Ok(self.stored_descriptor(hash)?.unwrap_or(value))
     }
@@ -57,6 +68,11 @@ impl Volume {
         }
         hidden_folder::read(&folder, &name)
     }
+}
+
+/// None if an attribute's value is no reference.
+fn hash_in(value: &[u8]) -> Option<&[u8]> {
+    value.strip_prefix(&[REFERENCE]).filter(|hash| hash.len() == Sha256::output_size())
 }
 
 fn name_of(hash: &[u8]) -> String {

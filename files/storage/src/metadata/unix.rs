@@ -1,11 +1,13 @@
 //! The owner, mode and ACLs of a file on a volume with Unix permissions, and the access list that is stored beside them.
 
 mod current;
+mod transition;
 
 use std::os::fd::AsFd;
 
 use lease::FileId;
 
+use self::transition::Transition;
 use super::acl::{Acl, AclTag};
 use super::extra::Extra;
 use super::{identity, xattr};
@@ -205,7 +207,11 @@ impl Volume {
         let names = xattr::Names::of(&file)?;
         let mut rights = UnixRights::of_host(&file, facts, &names)?;
         let stamp = if names.has(STAMP_XATTR) { xattr::get(&file, STAMP_XATTR)? } else { None };
-        if let Some(name) = self.acl_attribute_among(&names)
+        if let Some(transition) = stamp.as_deref().and_then(Transition::decode) {
+            let stored = transition.stored_acl_of(&rights);
+            rights.descriptor = self.resolve_descriptor(stored.descriptor)?;
+            rights.is_cancelled = stored.is_cancelled;
+        } else if let Some(name) = self.acl_attribute_among(&names)
             && stamp.is_none()
             && let Some(stored) = xattr::get(&file, name)?
         {
@@ -238,22 +244,21 @@ impl Volume {
 impl Handle {
     /// Changes the permissions, while no other node does. `change` gets the present ones.
     ///
+    /// A plain chmod takes the lock too. If it hangs on a lost node, the lock's quarantine keeps it
+    /// from landing after a newer one.
+    ///
     /// # Errors
     /// Those of `change`, and [`Error::Unsupported`] if an ACL names users or groups and the mount has no POSIX ACLs.
     pub fn change_unix_rights(&self, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
-        self.alone(|| self.change_rights(true, change))
+        self.alone(|| self.change_rights(change))
     }
 
-    /// Changes the mode and the owners. That needs no lock, because the host sets each in one step.
-    pub fn change_mode_and_owners(&self, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
-        self.change_rights(false, change)
-    }
-
-    fn change_rights(&self, is_synced: bool, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
+    fn change_rights(&self, change: impl FnOnce(UnixRights) -> Result<UnixChange>) -> Result<()> {
         self.volume.refresh_rights(&self.file, self.kind, None, &self.late_errors)?;
-        let facts = self.volume.facts_for_rights(&self.file, is_synced)?;
-        let change = change(self.volume.unix_rights_with(&self.file, self.id, &facts)?)?;
-        let changed = self.apply(&change, &facts, false);
+        let facts = self.volume.facts_for_rights(&self.file, true)?;
+        let before = self.volume.unix_rights_with(&self.file, self.id, &facts)?;
+        let change = change(before.clone())?;
+        let changed = self.begin_transition(&before, &change).and_then(|()| self.apply(&change, &facts, false));
         self.volume.forget_attributes(self.id);
         // A change that has failed may have been made in part.
         changed.and(self.volume.note_rights_changed(&self.file, self.kind))?;

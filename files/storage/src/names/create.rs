@@ -34,6 +34,8 @@ pub struct NewFile {
     pub mode: u32,
     /// Without Unix permissions, only the descriptor counts.
     pub rights: UnixChange,
+    /// Without its `rights`, the file may be open to users whom they refuse.
+    pub relies_on_rights: bool,
 }
 
 /// A file, folder or stream that a client's request is about to make.
@@ -54,7 +56,8 @@ pub struct NewEntry<'a> {
 impl NewFile {
     /// A file of the node's user with this security descriptor.
     pub fn with_descriptor(kind: Kind, descriptor: Vec<u8>) -> NewFile {
-        NewFile { mode: if kind == Kind::File { 0o666 } else { 0o777 }, rights: UnixChange { descriptor, ..UnixChange::default() } }
+        let mode = if kind == Kind::File { 0o666 } else { 0o777 };
+        NewFile { mode, relies_on_rights: !descriptor.is_empty(), rights: UnixChange { descriptor, ..UnixChange::default() } }
     }
 }
 
@@ -250,6 +253,11 @@ impl Volume {
             (true, false) => handle.apply(rights, &facts, true)?,
             (false, true) => fchmod(&handle.file, Mode::from_raw_mode(limited_mode))?,
             (false, false) => {}
+        }
+        // A power cut could otherwise leave the file with its data, and without its ACL or owner.
+        let has_new_owner = rights.uid.is_some_and(|uid| uid != facts.stx_uid);
+        if (permissions.relies_on_rights || has_new_owner) && self.mount().caches_permissions_of(kind) {
+            handle.flush_with_attributes()?;
         }
         let first_look = Some(Box::new(FirstLook::of_new(&facts, record, descriptor)));
         Ok(Handle { first_look, looked_unfinished: false, ..handle })

@@ -18,6 +18,7 @@ use crate::handle::{Handle, Location, Times, timespec};
 use crate::metadata::identity;
 use crate::metadata::stat::{Kind, Stat};
 use crate::metadata::unix::UnixChange;
+use crate::mount;
 use crate::sys::{AtFlags, FileType, Gid, Mode, OFlags, Statx, Timestamps, Uid, chmod, chownat, openat, readlinkat, utimensat};
 use crate::volume::Volume;
 
@@ -209,6 +210,16 @@ impl Volume {
             let stamps = Timestamps { last_access: timespec(times.accessed), last_modification: timespec(times.written) };
             Ok(utimensat(parent, name.on_host(), &stamps, AtFlags::SYMLINK_NOFOLLOW)?)
         })
+    }
+
+    /// Returns once the attributes of a special file are on the disk.
+    pub fn sync_special(&self, link: &Special) -> Result<()> {
+        match self.parent_of(&link.path, false) {
+            Ok(Some((parent, ..))) => mount::sync_entries_of(&parent),
+            // Another client has moved the folder since the change.
+            Ok(None) | Err(Error::PathNotFound) => mount::sync_entries_of(self.root_fd()),
+            Err(error) => Err(error),
+        }
     }
 
     /// Renames a special file. The new name has to be free, or to be that of `replaces`.

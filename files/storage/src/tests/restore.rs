@@ -1,13 +1,15 @@
 //! Ids and streams of files that the host copies, and of shares that it restores.
 
+use std::path::PathBuf;
 use std::process::Command;
+use std::sync::Arc;
 
 use rustix::fs::{StatxFlags, XattrFlags, getxattr, setxattr};
 
 use super::*;
-use crate::index_number;
 use crate::metadata::identity::{facts, file_id};
 use crate::metadata::ids::ID_XATTR;
+use crate::{Cluster, ClusterLock, Extra, Mount, Setting, index_number};
 
 /// Copies with extended attributes, as a backup does.
 pub(super) fn copy(from: &Path, to: &Path) {
@@ -29,6 +31,37 @@ fn with_tags() -> (Share, Handle) {
     create(&share.a, "f");
     let stream = create_with(&share.a, "f:tags", b"red");
     (share, stream)
+}
+
+/// A cluster that has one further share.
+#[derive(Debug)]
+struct Beside(PathBuf);
+
+impl Cluster for Beside {
+    fn lock(&self, _: lease::FileKey, _: bool) -> Result<Box<dyn ClusterLock>> {
+        Ok(Box::new(true))
+    }
+
+    fn shares_of_generation(&self, _: u64) -> Result<Vec<PathBuf>> {
+        Ok(vec![self.0.clone()])
+    }
+}
+
+#[test]
+fn a_file_takes_its_streams_and_its_long_acl_to_another_share() {
+    let (first, _) = with_tags();
+    let long_acl = vec![1; 5000];
+    open(&first.a, "f").expect("opened").set_extra(Extra::SecurityDescriptor, &long_acl).expect("set");
+    let top = tempfile::tempdir().expect("a temporary directory");
+    let cluster = Arc::new(Beside(first.host().to_owned()));
+    let setting = Setting { mount: Mount::new(false, false).into(), cluster: Some(cluster), follow_symlinks: false };
+    let second = Volume::open_in(top.path(), VolumeId::new(2), setting).expect("a volume");
+    copy(&first.host().join("f"), &top.path().join("copied"));
+    std::fs::rename(first.host().join("f"), top.path().join("moved")).expect("moved");
+    for name in ["moved", "copied"] {
+        assert_eq!(tags(&second, name), b"red");
+        assert_eq!(open(&second, name).expect("opened").extra(Extra::SecurityDescriptor).as_ref(), Ok(&long_acl));
+    }
 }
 
 #[test]

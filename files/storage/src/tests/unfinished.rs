@@ -57,7 +57,7 @@ fn a_marked_entry_ends_with_the_permissions_of_an_unmarked_one() {
         for (rights, kind) in changes.iter().flat_map(|rights| kinds.iter().map(move |kind| (rights, *kind))) {
             let [unmarked, marked] = [&volumes[0], &volumes[1]].map(|volume| {
                 let name = path(&format!("{folder}\\{}", names.next().unwrap()));
-                let new = NewFile { mode, rights: rights.clone() };
+                let new = NewFile { mode, rights: rights.clone(), relies_on_rights: false };
                 let made = volume.create_as(&name, kind, Attributes::ARCHIVE, |_| Ok(new)).expect("made");
                 UnixRights::decode(&made.extra(Extra::SecurityDescriptor).expect("read"))
             });

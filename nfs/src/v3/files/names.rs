@@ -83,9 +83,6 @@ impl Reply<'_, '_, '_> {
         let mut made = open.inode_in(&self.attempt.share).ok_or(Status::DELAY)?;
         let size = settings.size.filter(|size| *size > 0);
         self.apply(&mut made, Settings { size, others: NewAttributes { mode: None, ..settings.others } }).await?;
-        if settings.others.has_owner_or_group() {
-            made.sync_first_permissions(self.caller).await?;
-        }
         self.append_made(&made, &folder).await
     }
 

@@ -35,7 +35,7 @@ impl Handle {
     /// Makes a copy in this bin. `original` has the permissions.
     pub(super) fn copy_folder(&self, parent: &Directory, path: &SmbPath, original: &[u8]) -> Result<()> {
         let new = if self.volume.is_unix() {
-            NewFile { mode: 0o700, rights: change_to(UnixRights::decode(original)) }
+            NewFile { mode: 0o700, rights: change_to(UnixRights::decode(original)), relies_on_rights: true }
         } else {
             NewFile::with_descriptor(Kind::Directory, original.to_vec())
         };
