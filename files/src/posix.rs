@@ -25,8 +25,8 @@ use std::sync::Arc;
 
 use identity::Token;
 use lease::{FileId, FileKey, OpenId};
-pub use storage::Window;
 use storage::{FoundObject, Handle, Object};
+pub use storage::{Stamp, Window};
 use tenure_boxed::boxed;
 
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
@@ -194,7 +194,7 @@ impl Inode {
     }
 
     /// Its path in the volume.
-    fn path(&self) -> SmbPath {
+    pub fn path(&self) -> SmbPath {
         match &self.entry {
             Entry::File(handle) => handle.path(),
             Entry::Special(link) => link.path.clone(),

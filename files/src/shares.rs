@@ -16,6 +16,7 @@ mod inner;
 mod list;
 mod members;
 mod outage;
+mod overlaps;
 mod pace;
 mod permissions;
 mod recent_names;
@@ -111,6 +112,8 @@ pub struct Slot {
     findings: Arc<Mutex<answer::Findings>>,
     /// Names a private file in the folder. Without the key `permissions`, the share exposes it.
     ignored_permissions: Mutex<Option<String>>,
+    /// None until the supervisor has compared the folder with those of the other shares.
+    reach: Mutex<Option<Arc<storage::Reach>>>,
     storage: Mutex<Option<storage::Storage>>,
     write_cache: Mutex<Option<storage::WriteCache>>,
     /// Runs the supervisor's calls. They do not share the clients' threads, so that a long queue is
@@ -247,6 +250,7 @@ impl Slot {
             probes: Threads::new(PROBES_MAX),
             findings: Arc::default(),
             ignored_permissions: Mutex::default(),
+            reach: Mutex::default(),
             storage: Mutex::default(),
             write_cache: Mutex::default(),
             supervisor_thread: Threads::new(1),

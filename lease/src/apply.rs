@@ -195,7 +195,9 @@ impl Step<'_> {
                 Some(self.start_session(id, (*client, *connection), user.as_ref(), *previous, *chosen))
             }
             Command::EndSession { session } => Some(self.end_session(id, *session)),
-            Command::Disconnect { connection } => Some(Ok(self.disconnect(id, *connection, handle::Loss::Connection))),
+            Command::Disconnect { connection } => {
+                Some(Ok(self.disconnect(id, *connection, self.state.loss_of_connection_to(id.server))))
+            }
             Command::Open(_) => unreachable!("an open is decoded with its features"),
             Command::Reconnect(asked) => self.reconnect(id, asked),
             Command::MakeResilient { session, open, timeout } => Some(self.make_resilient(id, *session, *open, *timeout)),

@@ -40,8 +40,8 @@ pub enum FailoverCommand {
         /// The open.
         open: OpenId,
     },
-    /// The server cannot give Linux an open back, because its file is gone or it is a contested
-    /// orphan. The table refuses each further reconnect with `FileForcedClosed`.
+    /// The server cannot give Linux an open back, because its file is gone or the table does not
+    /// have it. The table refuses each further reconnect with `FileForcedClosed`.
     Lose {
         /// The session that has the open.
         session: SessionId,

@@ -105,3 +105,5 @@ pub(crate) const REQUEST_KEYS_SINCE: u32 = 27;
 pub(crate) const BLOCKING_LOCKS_APART_SINCE: u32 = 27;
 /// From this rule level on every node knows a new file that has no owner or ACL yet.
 pub(crate) const UNFINISHED_FILES_SINCE: u32 = 27;
+/// From this rule level on the loss of a connection strands the opens of Linux, whatever its cause.
+pub(crate) const LINUX_OUTLASTS_RESETS_SINCE: u32 = 28;

@@ -72,7 +72,7 @@ pub use state::LostMaker;
 #[doc(hidden)]
 pub use state::left_writes::LeftWrites;
 #[doc(hidden)]
-pub use state::{FileLimit, LOCK_BYTES, OPEN_BYTES, OldHandle};
+pub use state::{FileLimit, KeptOpen, LOCK_BYTES, OPEN_BYTES, OldHandle};
 pub use time::LogTime;
 #[doc(hidden)]
 pub use vocabulary::{

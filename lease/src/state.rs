@@ -100,7 +100,7 @@ pub(crate) use shards::{Filled, group_of};
 #[cfg(test)]
 pub(crate) use shards::{Placed, Shards};
 pub use size::{LOCK_BYTES, OPEN_BYTES};
-pub use stranded::OldHandle;
+pub use stranded::{KeptOpen, OldHandle};
 pub(crate) use stranded::{Stranded, StrandedStage};
 pub(crate) use table::{Keyed, Slot, Spread, Table};
 pub(crate) use touched::Changed;

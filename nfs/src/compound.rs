@@ -3,6 +3,7 @@
 mod audit;
 mod data;
 mod delegations;
+mod host_changes;
 mod listing;
 mod locks;
 mod memory;
@@ -288,7 +289,7 @@ impl Compound {
             Operation::Setup(_) | Operation::Unsupported => Err(Status::NOTSUPP),
         };
         if self.wish.is_some() {
-            Box::pin(self.end_wish()).await?;
+            Box::pin(self.end_wish(caller)).await?;
         }
         if let Some(export) = export.as_ref().filter(|_| matches!(op, Op::Open | Op::Access)) {
             client.states.lock().delegations.note_user(export.share.config().share.get(), &self.credential, &export.token);
@@ -353,6 +354,9 @@ impl Compound {
         if let Some(client) = &changing {
             client.states.lock().delegations.begin_change();
         }
+        // These operations change the current file itself, and keep it current.
+        let changes_file = changing.is_some() && !matches!(op, Op::Create | Op::Link | Op::Remove | Op::Rename | Op::Open);
+        let own_change = if changes_file { Box::pin(self.begin_own_change(caller)).await } else { None };
         let done = match operation {
             OnFile::Create { kind, target, name, attributes } => {
                 Box::pin(self.create(caller, (kind, &target), &name, &attributes)).await
@@ -382,6 +386,9 @@ impl Compound {
             OnFile::Xattr(operation) => Box::pin(self.on_xattr(caller, operation)).await,
         };
         self.forget_lookups();
+        if let Some(change) = own_change {
+            Box::pin(self.end_own_change(caller, change)).await;
+        }
         if let Some(client) = changing {
             client.states.lock().delegations.end_change();
         }

@@ -10,6 +10,7 @@ use lease::{Delegation, FileKey, OpenId};
 
 use crate::credential::Credential;
 use crate::decode::Sequence;
+use crate::host_changes::Watch;
 use crate::state::{Other, Part, StateId};
 use crate::status::{Result, Status};
 
@@ -47,6 +48,7 @@ pub(crate) struct Delegated {
     pub(crate) part: Part,
     /// The request whose reply has told the client. None if another node has done that.
     pub(crate) told_by: Option<Sequence>,
+    pub(crate) watch: Arc<Watch>,
 }
 
 impl Delegated {

@@ -26,6 +26,7 @@ mod entries;
 mod exports;
 mod gss;
 mod handle;
+mod host_changes;
 mod life;
 mod listed_names;
 mod listing;

@@ -108,11 +108,13 @@ impl Life {
         for user in &users {
             has_changed = has_changed || !self.is_unchanged(&client, user).await;
         }
+        if !has_changed {
+            return;
+        }
         let outdated: Vec<Other> = {
             let delegations = &mut client.states.lock().delegations;
-            delegations.users.retain(|_| !has_changed);
-            // The node does not know the users of a delegation that another node has granted.
-            delegations.iter().filter(|held| has_changed || held.told_by.is_none()).map(|held| held.part.other).collect()
+            delegations.users.clear();
+            delegations.iter().map(|held| held.part.other).collect()
         };
         for other in outdated {
             self.recall(&client, other, true);
@@ -177,14 +179,16 @@ impl Life {
     /// Linux returns a delegation by sending the opens and locks under it, each with its user's
     /// ticket. So the return has to come while all tickets are valid, or the locks would be lost.
     pub(crate) fn recall_before_tickets_end(self: &Arc<Self>, client: &Arc<Client>) {
-        const ADOPTED_KEPT_FOR: Duration = Duration::from_secs(60);
-        let is_ending = self.contexts.has_ending_ticket(client.address());
-        // After a failover, the node does not know the tickets of idle users.
-        let recalls_adopted = client.id.namespace != 0 && client.since.elapsed() > ADOPTED_KEPT_FOR;
-        if is_ending || recalls_adopted {
-            let is_due = |held: &&Delegated| held.stage == Stage::Held && (is_ending || held.told_by.is_none());
-            let due: Vec<Other> = client.states.lock().delegations.iter().filter(is_due).map(|held| held.part.other).collect();
-            for other in due {
+        if self.contexts.has_ending_ticket(client.address()) {
+            let held: Vec<Other> = client
+                .states
+                .lock()
+                .delegations
+                .iter()
+                .filter(|held| held.stage == Stage::Held)
+                .map(|held| held.part.other)
+                .collect();
+            for other in held {
                 self.recall(client, other, true);
             }
         }

@@ -206,6 +206,7 @@ async fn live(
                 return;
             },
             Some(()) = futures::future::OptionFuture::from(life.as_ref().map(Life::expire_clients)) => {}
+            Some(()) = futures::future::OptionFuture::from(life.as_ref().map(Life::watch_delegated_files)) => {}
         }
     }
 }

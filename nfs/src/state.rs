@@ -240,7 +240,14 @@ impl States {
             let (kind, stage) =
                 open.delegation.map_or((Delegation::Read, Stage::Revoked(Instant::now())), |kind| (kind, Stage::Held));
             let part = Part { other, ..part };
-            return self.delegations.add(Delegated { file: open.file.clone(), kind, stage, part, told_by: None });
+            return self.delegations.add(Delegated {
+                file: open.file.clone(),
+                kind,
+                stage,
+                part,
+                told_by: None,
+                watch: Arc::default(),
+            });
         }
         self.part_last = self.part_last.max(name[15]);
         self.add(open.file.clone(), part).is_adopted = true;

@@ -189,6 +189,7 @@ async fn answer(context: &mut Context, message: &[u8]) -> Vec<u8> {
     if context.is_last() && context.has_records() {
         Box::pin(context.finish_records()).await;
     }
+    let answered = answered.or_else(|refusal| handler::cut_listing::instead_of(refusal, context, message, &mut out));
     context.respond(answered, out)
 }
 

@@ -4,6 +4,7 @@ mod acknowledge;
 mod change_notify;
 mod close;
 mod create;
+pub(crate) mod cut_listing;
 mod extended;
 mod ioctl;
 mod lock;

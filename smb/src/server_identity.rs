@@ -17,6 +17,14 @@ pub(crate) const DEFAULT_GUID: [u8; 16] = *b"tenure smb front";
 const SEALED: u64 = 1 << 63;
 const ID_BELOW_SEAL: u64 = (1 << SEALED_ID_BITS) - 1;
 
+/// A volatile id has this bit if the response to its CREATE came with all entries of the folder.
+pub(crate) const LISTED_WHOLE: u64 = 1 << 62;
+
+/// True if a client that has this handle needs no further page of its listing.
+pub(crate) fn is_listed_whole(file_id: FileId) -> bool {
+    file_id.volatile & LISTED_WHOLE != 0
+}
+
 /// The seal in a handle, if its open was granted early.
 pub(crate) fn seal_of(file_id: FileId) -> Option<Seal> {
     u16::try_from(file_id.persistent.checked_sub(SEALED)? >> SEALED_ID_BITS).ok().map(Seal)
@@ -62,6 +70,7 @@ impl Identity {
 
     /// The open that a request names. None if the halves of the id do not belong together.
     pub(crate) fn open_id(self, file_id: FileId) -> Option<OpenId> {
+        let file_id = FileId { volatile: file_id.volatile & !LISTED_WHOLE, ..file_id };
         Some(OpenId::new(file_id.volatile))
             .filter(|open| self.file_id(*open) == file_id || self.reconnected_id(file_id) == Some(*open))
     }

@@ -278,7 +278,7 @@ NFS3 = [
 
 # For each front end: its ways, and the modules that give a client nothing of a file.
 FRONT_ENDS = {
-    "smb/src/handler": (SMB, "acknowledge close negotiate old_handle pipe posix repeats transfer"),
-    "nfs/src/compound": (NFS, "audit delegations memory security setup versions waiter"),
+    "smb/src/handler": (SMB, "acknowledge close cut_listing negotiate old_handle pipe posix repeats transfer"),
+    "nfs/src/compound": (NFS, "audit delegations host_changes memory security setup versions waiter"),
     "nfs/src/v3/files": (NFS3, "decode"),
 }

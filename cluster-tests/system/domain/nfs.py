@@ -174,10 +174,6 @@ class Steps:
             before = requests(linux, point, "LOCKU")
             until("the client of the pool's address counts", lambda: requests(linux, point, "LOCKU") > before + 5 or counting[0].done())
 
-        def read_without_asking() -> None:
-            before = requests(linux, point, "OPEN", "OPEN_NOATTR")
-            equal((linux.run(f"cat {point}/cached", self.alice), requests(linux, point, "OPEN", "OPEN_NOATTR")), ("old", before))
-
         host, linux = self.share("race", "nfs_security=krb5p", r"allow=EXAMPLE\alice,EXAMPLE\bob"), self.linux
         for name, text in (("counter", "0"), ("cached", "old"), ("locked", "")):
             (host / name).write_text(text)
@@ -196,7 +192,7 @@ class Steps:
                     until("the address has moved", lambda: set(holders(V4)) - {node})
                     until_counted()
                     equal(linux.fails(f"exec 3<>{other}/locked; flock -n 3", self.bob), "")
-                    read_without_asking()
+                    equal(linux.run(f"cat {point}/cached", self.alice), "old")
                     linux.run(f"echo new >{other}/cached", self.bob)
                     equal(linux.run(f"cat {point}/cached", self.alice), "new")
             finally:

@@ -145,12 +145,14 @@ def check_delegations_and_lock_callbacks() -> None:
             for program in waiting:
                 program.result()
 
-    def delegations_outlive_their_node() -> None:
+    def caches_stay_right_after_their_nodes_death() -> None:
         descriptor, (node,) = cached("lasting"), holders(V4)
         with cluster.fault("kill", node):
             until("the address has moved", lambda: set(holders(V4)) - {node})
             linux.call(os.statvfs, point)
-            assert is_delegated(point / "lasting")
+            # The new node does not know what the client caches, so it recalls the delegation.
+            (host / "lasting").write_bytes(b"own")
+            until("the client reads the host's change", lambda: linux.call((point / "lasting").read_bytes) == b"own")
             write_over_smb("lasting", min(set(NODES) - {node}))
             equal((linux.call((point / "lasting").read_bytes), linux.call(os.pread, descriptor, 3, 0)), (b"smb", b"smb"))
 
@@ -161,7 +163,7 @@ def check_delegations_and_lock_callbacks() -> None:
             point, other = linux.mount(f"{V4}:/data", CACHED), linux.mount(f"10.0.0.{away}:/data", CACHED)
             each(writers_of_both_protocols_recall, a_holder_writes_at_each_close_and_hands_in_its_locks, a_stat_of_another_client_gets_the_unsent_writes, changes_of_names_and_modes_recall, a_share_can_do_without)
             each(abandoned_waits_keep_nobody_from_a_lock)
-            each(leaving_a_group_recalls, a_holder_sees_its_own_changes, waiters_get_a_lock_in_turn, a_waiter_is_called_when_an_smb_client_unlocks, delegations_outlive_their_node)
+            each(leaving_a_group_recalls, a_holder_sees_its_own_changes, waiters_get_a_lock_in_turn, a_waiter_is_called_when_an_smb_client_unlocks, caches_stay_right_after_their_nodes_death)
             each(a_closed_open_spares_the_cached_locks_of_other_files)
             cached("abandoned")
             linux.call(os.statvfs, point)

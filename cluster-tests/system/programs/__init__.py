@@ -1,1 +1,1 @@
-"""Programs on a mount of Linux 6.12: links, the POSIX extensions, and failovers."""
+"""Programs on a mount of Linux: links, the POSIX extensions, and failovers."""

@@ -45,6 +45,20 @@ def deliver_and_read(sender: Path, reader: Path, count: int) -> list[str]:
     return errors
 
 
+LISTINGS: dict[Path, Iterator[os.DirEntry[str]]] = {}
+
+
+def begin_listing(folder: Path) -> None:
+    """Reads the first entry of a folder, and leaves the folder open."""
+    LISTINGS[folder] = os.scandir(folder)
+    next(LISTINGS[folder])
+
+
+def finish_listing(folder: Path) -> int:
+    """The number of all entries."""
+    return 1 + sum(1 for _ in LISTINGS.pop(folder))
+
+
 class Tally(NamedTuple):
     calls: int
     longest_seconds: float

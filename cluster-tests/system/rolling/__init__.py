@@ -1,1 +1,1 @@
-"""Rolling upgrades, judged by the SMB and NFS clients of Linux 6.12."""
+"""Rolling upgrades, judged by the SMB and NFS clients of Linux."""

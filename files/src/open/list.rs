@@ -39,6 +39,11 @@ impl Open {
         self.require(AccessMask::READ_DATA)
     }
 
+    /// True if the client has got all entries of its listing.
+    pub fn has_listed_all(&self) -> bool {
+        self.listing.try_lock().is_ok_and(|kept| kept.as_ref().is_some_and(|(listing, _)| listing.has_ended()))
+    }
+
     /// Fills a page with the next entries. `push` returns false for an entry that does not fit, and the next page begins with that one.
     pub async fn list<P: Send + 'static>(
         &self,

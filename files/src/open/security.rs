@@ -145,7 +145,7 @@ impl Open {
         let set = move |handle: &Handle| {
             share.refuse_if_bin(handle)?;
             share.refuse_if_parent_of_bins(&token, handle)?;
-            set(handle)
+            handle.with_new_change_time(set)
         };
         self.change(caller, (&Operation::SetSecurity, Cost::Long), set).await?;
         self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::SECURITY)]);

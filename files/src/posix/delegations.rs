@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
 use lease::{
     Access, ByteRange, Command, ConnectionId, Delegation, FileKey, ForeignAccess, NfsClient, NfsCommand, NfsOwner, NfsOwnerId,
     OpenId, Operation, Outcome, SessionId,
 };
+use storage::{SmbPath, Stamp};
 use tenure_boxed::boxed;
 
 use super::{Inode, OpenRequest};
@@ -17,6 +18,7 @@ use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::service::Service;
+use crate::share::{Cost, Share};
 use crate::terms::FileError;
 
 /// How long a request for attributes waits for the holders of write delegations. A holder that is
@@ -112,7 +114,26 @@ impl Service {
     }
 }
 
+impl Share {
+    /// The stamps of the files at these paths of the volume. The list ends after the time `within`.
+    #[boxed]
+    pub async fn stamps_at(&self, paths: Vec<Arc<SmbPath>>, within: Duration) -> Result<Vec<storage::Result<Stamp>>> {
+        let volume = self.volume.clone();
+        let read = move || {
+            let begun = Instant::now();
+            Ok(paths.iter().take_while(|_| begun.elapsed() < within).map(|path| volume.stamp_at(path)).collect())
+        };
+        Ok(self.run(Cost::Long, read).await?)
+    }
+}
+
 impl Inode {
+    /// Its stamp, with all changes that the mount shows.
+    #[boxed]
+    pub async fn stamp(&self, caller: &mut Caller<'_>) -> Result<Stamp> {
+        self.run(caller, Cost::Short, |inode, _| Ok(inode.handle()?.stamp()?)).await
+    }
+
     /// Notes the open of the client's delegation, so that the client's own change of attributes does not recall that.
     #[must_use]
     pub fn under_delegation(self, delegation: Option<OpenId>) -> Inode {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use lease::{ConnectionId, CreateGuid, FailoverCommand, OldHandle, OpenId, SessionId, ShareId, State};
+use lease::{ConnectionId, CreateGuid, FailoverCommand, KeptOpen, OldHandle, OpenId, SessionId, ShareId, State};
 use tenure_boxed::boxed;
 use tenure_sdk::CallError;
 
@@ -15,6 +15,8 @@ use crate::share::Share;
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// The longest time that the cluster needs to elect a leader and to give a silent server up.
 const OLD_SERVER_ENDS_WITHIN: Duration = Duration::from_secs(60);
+/// How long a reconnect waits for the open's former node to report the end of its connection.
+const END_REPORTED_WITHIN: Duration = Duration::from_secs(3);
 
 impl Service {
     /// Asks the table to strand this incarnation's opens when it ends. False if the table has not
@@ -108,6 +110,26 @@ impl Service {
     #[boxed]
     pub async fn kept_open_named(&self, session: SessionId, guid: CreateGuid) -> Result<Option<(OpenId, bool)>> {
         self.read_since_start(session, move |state| state.kept_open_named(session, guid)).await
+    }
+
+    /// True once an open waits for its client. A client that does not name its previous session can
+    /// be back before its former node has noticed the end of the old connection.
+    #[boxed]
+    pub async fn await_disconnect_of(&self, session: SessionId, open: OpenId) -> Result<bool> {
+        let begun = Instant::now();
+        loop {
+            let kept = self.read_table(move |state| state.kept_open(session, open)).await?;
+            if kept != Some(KeptOpen::Connected) || begun.elapsed() > END_REPORTED_WITHIN {
+                return Ok(kept == Some(KeptOpen::Waiting));
+            }
+            tokio::time::sleep(begun.elapsed().clamp(LOOK_EVERY / 50, LOOK_EVERY)).await;
+        }
+    }
+
+    /// Has the table refuse each further reconnect of an open with `FileForcedClosed`.
+    #[boxed]
+    pub async fn lose_open(&self, session: SessionId, open: OpenId) -> Result<()> {
+        Ok(self.table.call_failover(FailoverCommand::Lose { session, open }).await.map(drop)?)
     }
 
     /// See [`State::old_handle`].

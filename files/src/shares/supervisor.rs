@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use rpc::proto::v1 as pb;
-use storage::{Abilities, Caches, History, Setting, Threads, Volume};
+use storage::{Abilities, Caches, History, Reach, Setting, Threads, Volume};
 use tenure_sdk::Admin;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -23,7 +23,7 @@ use super::cluster::NodeCluster;
 use super::folder::{Folder, Probes};
 use super::members::{Member, Members};
 use super::verdict::{self, Relation, Verdict};
-use super::{Shares, Slot, State, ids, inner, permissions};
+use super::{Shares, Slot, State, ids, inner, overlaps, permissions};
 use crate::share::Share;
 
 /// How often the node looks whether the share's path still leads to its folder.
@@ -173,6 +173,10 @@ impl Supervisor<'_> {
         let (identity, history) = looked?;
         let established = history.is_established();
         self.slot.state.send_modify(|state| state.established = established);
+        if let Some(refusal) = self.overlap().await? {
+            self.report(State { established, problems: vec![refusal], ..State::default() });
+            return Ok(None);
+        }
         if let Some(refusal) = self.check_permissions(established).await? {
             self.report(State { established, problems: vec![refusal], ..State::default() });
             return Ok(None);
@@ -258,6 +262,14 @@ impl Supervisor<'_> {
         let findings = self.on_path(move |_| permissions::check(&config, established)).await?;
         *self.slot.ignored_permissions.lock() = findings.clone().ok().flatten();
         Ok(findings.err())
+    }
+
+    /// Says so if an older share has files of this one.
+    async fn overlap(&self) -> storage::Result<Option<String>> {
+        let reach = Arc::new(self.on_path(Reach::of).await?);
+        *self.slot.reach.lock() = Some(Arc::clone(&reach));
+        let (id, others) = (self.slot.config().share, self.shares.reaches());
+        self.on_file_system(move || overlaps::refusal(id, &reach, &others)).await
     }
 
     fn id_conflict(&self, serves: bool, members: &[Member]) -> Option<String> {
@@ -368,6 +380,14 @@ impl Supervisor<'_> {
     async fn check(&mut self, folder: &mut Folder, share: &Arc<Share>, scope: CheckScope) -> Result<(), Vec<String>> {
         if scope == CheckScope::Full {
             self.check_path(share).await?;
+        }
+        let reach = self.slot.reach.lock().clone();
+        let is_compared = match reach {
+            Some(reach) if scope == CheckScope::Full => self.on_file_system(move || reach.is_current()).await == Ok(true),
+            reach => reach.is_some(),
+        };
+        if !is_compared && let Some(refusal) = self.overlap().await.map_err(|error| unusable(share, error))? {
+            return Err(vec![refusal]);
         }
         let members = self.shares.members().unwrap_or_default();
         if let Some(conflict) = self.id_conflict(true, &members) {

@@ -13,6 +13,7 @@ pub(crate) mod mount_table;
 pub(crate) mod probe;
 pub(crate) mod probe_turns;
 pub(crate) mod quota;
+pub(crate) mod reach;
 pub(crate) mod shortcomings;
 pub(crate) mod storage;
 pub(crate) mod write_cache;

@@ -78,7 +78,7 @@ impl Step<'_> {
     fn note_lost_open(&mut self, id: RequestId, session: SessionId, open: OpenId) -> Answer {
         let client = self.session_of(id, session)?.client;
         let Ok(file) = self.file_of(id, session, open) else {
-            // The table has never had an orphan.
+            // The table has closed the open, or has never had it.
             self.remember_lost(client, open, None);
             return Ok(Outcome::Noted);
         };

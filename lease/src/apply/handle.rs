@@ -23,10 +23,20 @@ const TIMEOUT_DEFAULT: Duration = Duration::from_secs(120);
 pub(super) enum Loss {
     /// With its connection or its server, or because its client has a new session instead (MS-SMB2 3.3.7.1, 3.3.5.5.3).
     Connection,
+    /// Like `Connection`, from a server that strands its opens (rule level 28). Linux tells no
+    /// program of an open that it has lost, so its opens are stranded.
+    Reset,
     /// Through an event of the cluster, from a server that strands its opens (rule level 27).
     Server,
     /// By LOGOFF (MS-SMB2 3.3.5.6).
     Logoff,
+}
+
+impl Loss {
+    /// True if the client of an open with this handle has done nothing to give that open up.
+    pub(super) fn strands(self, handle: Option<&Handle>) -> bool {
+        self == Loss::Server || self == Loss::Reset && handle.is_some_and(Handle::is_of_linux)
+    }
 }
 
 /// A time in the units that are kept, and no less than one of them.
@@ -42,7 +52,7 @@ impl File {
         match (self.handle(open.id).and_then(|handle| handle.survival), loss) {
             (None, _) => false,
             (Some(Survival::Persistent | Survival::Resilient), _) | (Some(Survival::Durable), Loss::Logoff) => true,
-            (Some(Survival::Durable), Loss::Connection | Loss::Server) => {
+            (Some(Survival::Durable), Loss::Connection | Loss::Reset | Loss::Server) => {
                 let locked = self.locks().is_some_and(|locks: &Locks| locks.len_of(LockOwner::Open(open.id)) > 0);
                 let hold = self.handle_caching(open).filter(|hold| hold.breaking().is_none());
                 hold.is_some_and(|hold| hold.current().writes() || !locked)
@@ -118,7 +128,7 @@ impl Step<'_> {
         let Some(record) = self.state.file(file) else { return };
         let Some(open) = record.open(id).copied() else { return };
         let is_borrowed = record.handle(id).is_some_and(|handle| handle.stranded.is_some());
-        let is_stranded = loss == Loss::Server && record.can_be_stranded(id);
+        let is_stranded = loss.strands(record.handle(id)) && record.can_be_stranded(id);
         if !is_borrowed && !is_stranded && !record.survives(&open, loss) {
             self.close_open(file, id, None);
             return;

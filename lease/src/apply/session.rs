@@ -48,7 +48,7 @@ impl Step<'_> {
         let same_user = |previous: &SessionId| lives(*previous) && same_user(self.state.user(*previous).as_ref(), user);
         if let Some(previous) = previous.filter(same_user) {
             // A client that comes to another server may have left one that hangs.
-            let mut loss = Loss::Connection;
+            let mut loss = self.state.loss_of_connection_to(id.server);
             if self.session_of(id, previous).is_err() {
                 loss = self.state.session(previous).map_or(loss, |known| self.state.loss_by(known.server()));
                 self.doubt(&[previous]);

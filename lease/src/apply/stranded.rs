@@ -10,7 +10,7 @@ use super::breaks::hold_of;
 use super::handle::Loss;
 use crate::caching::Caching;
 use crate::id::{ClientGuid, FileKey, OpenId, ServerId, SessionId};
-use crate::levels::STRANDED_OPENS_SINCE;
+use crate::levels::{LINUX_OUTLASTS_RESETS_SINCE, STRANDED_OPENS_SINCE};
 use crate::limits::{ABSENT_LINUX_AWAITED, LOST_OPENS_KEPT, RECONNECT_AWAITED};
 use crate::mutation::Mutation;
 use crate::state::{
@@ -50,6 +50,11 @@ impl State {
     /// How the sessions of a server end if the cluster or the client gives that server up.
     pub(super) fn loss_by(&self, server: ServerId) -> Loss {
         if self.strands_opens(server) { Loss::Server } else { Loss::Connection }
+    }
+
+    /// How the sessions of a healthy server end if they lose their connection.
+    pub(super) fn loss_of_connection_to(&self, server: ServerId) -> Loss {
+        if self.strands_opens(server) && self.rule_level() >= LINUX_OUTLASTS_RESETS_SINCE { Loss::Reset } else { Loss::Connection }
     }
 
     /// True if an open with these options gets the rules for Linux' SMB client.
@@ -171,7 +176,7 @@ impl Step<'_> {
         self.edit_stranded(file, open, |stranded| *stranded = Stranded::away(stranded.stage));
         if before.stage.gives_way() {
             self.set_stage(file, open, before.stage);
-        } else if loss == Loss::Server {
+        } else if loss.strands(self.state.file(file).and_then(|record| record.handle(open))) {
             self.set_stage(file, open, StrandedStage::Protected);
         } else {
             self.set_stage(file, open, StrandedStage::Yielding);

@@ -78,6 +78,17 @@ pub enum OldHandle {
     Lost(Option<Arc<str>>),
 }
 
+/// The state of a durable open that a client wants to reconnect.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeptOpen {
+    /// The open waits for its client.
+    Waiting,
+    /// Another connection of the same user has the open. Its server may be about to report the end
+    /// of that connection.
+    Connected,
+}
+
 impl Handle {
     /// True for an open of Linux' SMB client, which answers breaks for an open that it has not
     /// reconnected, and opens the file anew if a reconnect finds nothing.
@@ -204,6 +215,20 @@ impl State {
         }
         let paths = self.paths_of(file.key());
         Some(OldHandle::Stranded { file: file.key().clone(), paths, share: record.share_id, is_posix: handle.features().posix })
+    }
+
+    /// None unless this is a durable open that the session may still get. The call looks through
+    /// all sessions.
+    #[doc(hidden)]
+    pub fn kept_open(&self, session: SessionId, open: OpenId) -> Option<KeptOpen> {
+        if self.adrift_open(open).is_some() {
+            return Some(KeptOpen::Waiting);
+        }
+        let asker = self.session(session)?;
+        let (holder, hash) = self.index().opens.iter().find_map(|(holder, opens)| Some((*holder, opens.get(open)?)))?;
+        let handle = self.file_of_open(open, hash)?.handle(open)?;
+        let is_elsewhere = self.session(holder)?.route != asker.route;
+        (is_elsewhere && handle.survival.is_some() && handle.owner == asker.user).then_some(KeptOpen::Connected)
     }
 
     /// A stranded open that this session has borrowed.

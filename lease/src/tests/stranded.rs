@@ -5,11 +5,13 @@ use std::time::Duration;
 use super::intents::answers;
 use super::snapshot::records;
 use super::world::{World, client, file, leased, open};
-use crate::levels::STRANDED_OPENS_SINCE;
+use crate::levels::{LINUX_OUTLASTS_RESETS_SINCE, STRANDED_OPENS_SINCE};
 use crate::limits::{LOST_OPENS_KEPT, RECONNECT_AWAITED};
+use crate::state::StrandedStage;
 use crate::{
-    Action, ByteRange, Caching, Command, ConnectionId, DurableRequest, Effect, FailoverCommand, Lock, OPTION_MAY_BE_ABANDONED,
-    OldHandle, Open, OpenId, Operation, Outcome, RangeLock, Reconnect, Rejection, SessionId, Share, ShareId, State, Unlock,
+    Action, ByteRange, Caching, Command, ConnectionId, DurableRequest, Effect, FailoverCommand, KeptOpen, Lock,
+    OPTION_MAY_BE_ABANDONED, OldHandle, Open, OpenId, Operation, Outcome, RangeLock, Reconnect, Rejection, SessionId, Share,
+    ShareId, State, Unlock,
 };
 
 const RANGE: ByteRange = ByteRange::new(0, 8);
@@ -25,7 +27,11 @@ struct Linux {
 
 impl Linux {
     fn new(caching: Caching) -> Linux {
-        let mut world = World::under(STRANDED_OPENS_SINCE);
+        Linux::under(STRANDED_OPENS_SINCE, caching)
+    }
+
+    fn under(level: u32, caching: Caching) -> Linux {
+        let mut world = World::under(level);
         for server in [1, 2] {
             world.act(server, Action::Failover(FailoverCommand::Accept));
         }
@@ -36,12 +42,16 @@ impl Linux {
     }
 
     fn log_on(&mut self, user: &str) {
+        self.log_on_in_place_of(None, user);
+    }
+
+    fn log_on_in_place_of(&mut self, previous: Option<SessionId>, user: &str) {
         self.connection += 1;
         let start = Command::StartSession {
             client: client(1),
             connection: ConnectionId::new(self.connection),
             user: Some(user.into()),
-            previous: None,
+            previous,
             id: None,
         };
         let Ok(Outcome::SessionStarted { session }) = self.world.outcome(self.server, start) else { panic!("no session") };
@@ -255,11 +265,51 @@ fn an_open_whose_file_is_gone_stays_lost_until_its_client_has_been_away_for_a_da
 }
 
 #[test]
-fn a_client_that_disconnects_by_itself_keeps_no_lock_without_write_caching() {
+fn under_older_rules_a_reset_ends_a_lock_without_write_caching() {
     let mut linux = Linux::new(Caching::RH);
     linux.world.outcome(1, lock(linux.session, linux.open)).unwrap();
     linux.world.ask(1, Command::Disconnect { connection: ConnectionId::new(linux.connection) });
     assert!(linux.world.state.file(&file(1)).is_none());
+}
+
+#[test]
+fn linux_keeps_its_lock_through_resets_whether_its_server_notices_them_or_not() {
+    let mut linux = Linux::under(LINUX_OUTLASTS_RESETS_SINCE, Caching::RH);
+    linux.world.outcome(1, lock(linux.session, linux.open)).unwrap();
+    let session = linux.world.session(2, 2, 99);
+    let rival = linux.world.open_id(2, open(session));
+    for is_noticed in [true, false, true] {
+        if is_noticed {
+            linux.world.ask(1, Command::Disconnect { connection: ConnectionId::new(linux.connection) });
+        }
+        linux.log_on_in_place_of(Some(linux.session), "ann");
+        linux.send(FailoverCommand::Return { session: linux.session, share: ShareId::default() }).unwrap();
+        assert_eq!(linux.world.state.file(&file(1)).unwrap().stranded(linux.open).unwrap().stage, StrandedStage::Protected);
+    }
+    assert!(linux.reconnect().is_ok());
+    assert_eq!(linux.world.outcome(2, lock(session, rival)), Err(Rejection::LockNotGranted));
+}
+
+#[test]
+fn a_reset_ends_the_lock_of_another_client_without_write_caching() {
+    let mut linux = Linux::under(LINUX_OUTLASTS_RESETS_SINCE, Caching::RH);
+    let request = Open { file: file(2), options: 0, ..durable_open(linux.session, 2, Caching::RH) };
+    let open = linux.world.open_id(1, request);
+    linux.world.outcome(1, lock(linux.session, open)).unwrap();
+    linux.world.ask(1, Command::Disconnect { connection: ConnectionId::new(linux.connection) });
+    assert!(linux.world.state.file(&file(2)).is_none());
+}
+
+#[test]
+fn only_its_own_user_on_another_connection_waits_for_a_connected_open() {
+    let mut linux = Linux::new(Caching::RWH);
+    assert_eq!(linux.world.state.kept_open(linux.session, linux.open), None);
+    linux.log_on("bob");
+    assert_eq!(linux.world.state.kept_open(linux.session, linux.open), None);
+    linux.log_on("ann");
+    assert_eq!(linux.world.state.kept_open(linux.session, linux.open), Some(KeptOpen::Connected));
+    linux.world.ask(1, Command::Disconnect { connection: ConnectionId::new(1) });
+    assert_eq!(linux.world.state.kept_open(linux.session, linux.open), Some(KeptOpen::Waiting));
 }
 
 #[test]

@@ -62,9 +62,14 @@ impl Compound {
         })
     }
 
-    /// Returns a delegation that the OPEN has not told the client of.
-    pub(super) async fn end_wish(&mut self) -> Result<()> {
+    /// Watches the file of a delegation that the OPEN has told the client of. It returns any other.
+    pub(super) async fn end_wish(&mut self, caller: &mut Caller<'_>) -> Result<()> {
         let (Some(wish), client) = (self.wish.take(), self.client()?) else { return Ok(()) };
+        let is_told = client.states.lock().delegations.get(&wish.other).is_some_and(|found| found.stage == Stage::Held);
+        if is_told && let Err(status) = self.start_watch(caller, wish.share).await {
+            // The client has to learn of its open, so the OPEN succeeds.
+            tracing::debug!(status = status.name(), "cannot watch a delegated file; the node recalls it");
+        }
         let untold = {
             let delegations = &mut client.states.lock().delegations;
             delegations.wanted.remove(&wish.other);
@@ -139,8 +144,8 @@ impl Compound {
         Ok(self.life.service.recall_writers(client.id.in_table(), keys).await?)
     }
 
-    /// The attributes of the current file. Linux asks for them after each read, even under a delegation.
-    pub(super) async fn attributes(&mut self, caller: &mut Caller<'_>, share: u64) -> Result<InodeAttributes> {
+    /// The current file's attributes. Linux asks for them after each read, even under a delegation.
+    pub(super) async fn stored_attributes(&mut self, caller: &mut Caller<'_>, share: u64) -> Result<InodeAttributes> {
         let (client, file) = (self.client()?, self.key()?);
         // The cache serves all users of the client, and some of them may not reach the file.
         let export = self.current()?.export.as_ref();

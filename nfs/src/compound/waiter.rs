@@ -77,7 +77,14 @@ impl Waiter for Patience {
     fn note_delegated(&mut self, file: FileKey, open: OpenId) {
         let Some(Wish { other, kind, access, share }) = self.wish.take() else { return };
         let part = Part { other, access, share, opener: Some(Arc::clone(&self.credential)), ..Part::unused(open) };
-        self.client.states.lock().delegations.add(Delegated { file, kind, stage: Stage::Granted, part, told_by: None });
+        self.client.states.lock().delegations.add(Delegated {
+            file,
+            kind,
+            stage: Stage::Granted,
+            part,
+            told_by: None,
+            watch: Arc::default(),
+        });
     }
 
     fn note_no_room(&mut self, cause: NoRoom) {

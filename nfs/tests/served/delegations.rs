@@ -71,6 +71,25 @@ fn a_holder_sees_its_own_changes_in_the_attributes() {
 }
 
 #[test]
+fn a_change_on_the_host_recalls_even_if_the_holder_writes_next() {
+    let stage = Stage::new();
+    let mut holder = stage.client_with("a", CALLED_BACK);
+    for (name, access) in [("read", READ), ("written", WRITE)] {
+        stage.put(name, "old");
+        let held = delegated(&mut holder, name, access);
+        stage.put(name, "restored");
+        if access == WRITE {
+            holder.on(&held.file, write(held.state, 0, FILE_SYNC, "R")).ok();
+        }
+        await_recall(&mut holder, &held);
+        // Linux takes the attributes from before the return for those of its own cache.
+        let at_return = holder.attribute(&held.file, attr::CHANGE).u64();
+        give_back(&mut holder, &held);
+        assert_ne!(holder.attribute(&held.file, attr::CHANGE).u64(), at_return);
+    }
+}
+
+#[test]
 fn a_change_by_another_client_waits_for_the_return_of_a_read_delegation() {
     let stage = Stage::new();
     let (mut holder, mut other) = (stage.client_with("a", CALLED_BACK), stage.client("b"));

@@ -10,7 +10,7 @@ use crate::wire::info::list::List;
 use crate::wire::posix::{PosixAttributes, PosixType};
 
 /// S-1-0-0. Linux shows the owner from its mount options in its place.
-const NULL_SID: [u8; 12] = [1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+pub(super) const NULL_SID: [u8; 12] = [1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 /// The entries of a listing begin at multiples of this many bytes.
 const ALIGNMENT: usize = 8;
 

@@ -1,6 +1,6 @@
 //! QUERY_DIRECTORY (MS-SMB2 3.3.5.18, MS-FSA 2.1.5.6.3).
 
-use files::{Entry, ListRequest, Name, short_name};
+use files::{Entry, ListRequest, Name, Open, short_name};
 
 use super::{Answer, malformed, posix, transfer};
 use crate::ntstatus::status;
@@ -15,6 +15,14 @@ use crate::wire::{FileTime, NtStatus};
 pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     let request = QueryDirectoryRequest::decode(message).map_err(malformed)?;
     let open = context.open(request.file_id)?;
+    let answered = list(context, &open, request, out).await?;
+    if context.is_of_linux_kernel() && open.has_listed_all() {
+        context.mark_as_listed_whole();
+    }
+    Ok(answered)
+}
+
+async fn list(context: &mut Context, open: &Open, request: QueryDirectoryRequest, out: &mut Vec<u8>) -> Answer {
     transfer::check(context, request.output_length)?;
     let class = DirectoryClass::from_code(request.class);
     if class.is_none() && !(request.class == crate::wire::posix::CLASS && context.posix) {
@@ -38,7 +46,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
         pattern: request.pattern,
     };
     let Some(class) = class else {
-        let page = Box::pin(posix::list(&mut context.caller()?, &open, &request, budget)).await.map_err(status)?;
+        let page = Box::pin(posix::list(&mut context.caller()?, open, &request, budget)).await.map_err(status)?;
         BufferResponse { data: &page }.encode(out);
         return Ok(NtStatus::SUCCESS);
     };

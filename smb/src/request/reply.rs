@@ -11,10 +11,14 @@ use crate::connection::{Connection, Held, Underway};
 use crate::crypto::{Opener, Signer};
 use crate::inbound::Seals;
 use crate::life::OpeningGuard;
+use crate::server_identity::LISTED_WHOLE;
 use crate::session::Session;
 use crate::wire::error::ErrorResponse;
 use crate::wire::header::HEADER_LENGTH;
-use crate::wire::{Command, HeaderFlags, NtStatus, Target, frame};
+use crate::wire::{Command, Header, HeaderFlags, NtStatus, Target, frame};
+
+/// The offset of the FileId's volatile half in the response to a CREATE (MS-SMB2 2.2.14).
+const VOLATILE_ID_AT: usize = HEADER_LENGTH + 72;
 
 /// An answer that is ready but for its signature.
 #[derive(Debug)]
@@ -103,6 +107,18 @@ impl Context {
         self.hash_response(&message);
         self.compound.replies.push(Reply { message, signed_by, opening: self.opening });
         self.compound
+    }
+
+    /// Notes in the unsent response to the related CREATE that this response has the whole listing.
+    /// Any node can then tell the client that no entry is left.
+    pub(crate) fn mark_as_listed_whole(&mut self) {
+        let is_related = self.header.flags.contains(HeaderFlags::RELATED);
+        // After an interim response, the client would get the handle without the entries.
+        let Some(reply) = self.compound.replies.last_mut().filter(|_| is_related && self.last) else { return };
+        let is_of_create = Header::decode(&reply.message).is_ok_and(|header| header.command == Command::Create);
+        if let Some(volatile) = reply.message.get_mut(VOLATILE_ID_AT..).and_then(<[u8]>::first_chunk_mut).filter(|_| is_of_create) {
+            *volatile = (u64::from_le_bytes(*volatile) | LISTED_WHOLE).to_le_bytes();
+        }
     }
 
     /// True if the client may be told that the request waits (MS-SMB2 3.3.4.2). In the midst of a compound only CREATE says so, and SET_INFO never, as

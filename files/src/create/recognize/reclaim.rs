@@ -4,14 +4,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lease::{EarlyCommand, FailoverCommand, OpenId, Rejection, Seal};
+use lease::{EarlyCommand, OpenId, Rejection, Seal};
 use storage::Error::{AccessDenied, InvalidName, IsDirectory, NotDirectory, NotFound, PathNotFound};
 use tenure_boxed::boxed;
 use tenure_sdk::CallError;
 
 use crate::caller::Caller;
 use crate::create::grant::ask;
-use crate::create::wanted::OF_LINUX;
 use crate::create::{Created, Reconnecting, Wanted, resolve};
 use crate::error::{Error, Result};
 use crate::service::Maker;
@@ -39,11 +38,10 @@ impl Share {
             (Err(error), Some(orphan)) if error == unknown => orphan,
             (reconnected, _) => return reconnected,
         };
-        let is_of_linux = repeated.options.contains(OF_LINUX);
         let service = Arc::clone(&caller.service);
         let session = caller.session;
         let reclaim = Box::pin(self.reclaim(caller, id, seal, repeated));
-        let reconnected = match service.vouch_during(session, self.config().share, reclaim).await {
+        match service.vouch_during(session, self.config().share, reclaim).await {
             // The old node may have recorded the open meanwhile, so a refusal is not final.
             Ok(())
             | Err(
@@ -51,16 +49,7 @@ impl Share {
                 | Error::File(NotFound | PathNotFound | NotDirectory | IsDirectory | InvalidName | AccessDenied),
             ) => self.reconnect_with(caller, wanted, Some(seal)).await,
             Err(error) => Err(error),
-        };
-        // Linux would open the file anew, and write its cache over what another client has written.
-        if is_of_linux
-            && reconnected.as_ref().err() == Some(&unknown)
-            && caller.service.read_table(move |state| state.is_contested_orphan(id)).await?
-        {
-            caller.service.table.call_failover(FailoverCommand::Lose { session: caller.session, open: id }).await?;
-            return Err(Error::Rejected(Rejection::FileForcedClosed));
         }
-        reconnected
     }
 
     /// Checks the client's rights, and has the table add the open.

@@ -77,7 +77,8 @@ impl Handle {
         self.check_space(offset..offset.saturating_add(length), &self.refresh(self.data()?)?)?;
         self.change_data(|file| match fallocate(file, FallocateFlags::empty(), offset, length) {
             Err(Errno::OPNOTSUPP | Errno::NOSYS) => Err(Error::Unsupported),
-            reserved => Ok(reserved?),
+            Err(errno) => Err(errno.into()),
+            Ok(()) => self.note_fallocate(file),
         })
     }
 

@@ -42,7 +42,7 @@ impl Handle {
         let sparse = frees || may_have_holes || stat.attributes.contains(Attributes::SPARSE);
         let how = if sparse { FallocateFlags::PUNCH_HOLE } else { FallocateFlags::ZERO_RANGE };
         self.change_data(|file| match fallocate(file, how | FallocateFlags::KEEP_SIZE, from, end - from) {
-            Ok(()) => Ok(to),
+            Ok(()) => self.note_fallocate(file).map(|()| to),
             Err(Errno::OPNOTSUPP | Errno::NOSYS) => {
                 let reached = end.min(from.saturating_add(ZEROES_MAX));
                 write_zeroes(file, from, reached)?;

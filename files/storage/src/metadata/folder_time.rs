@@ -35,17 +35,19 @@ impl Mount {
         store_hint(folder, WRITTEN_XATTR, [written, SystemTime::now()].map(|time| filetime(time).to_le_bytes()).as_flattened())
     }
 
-    /// The attributes of an open file or folder. A folder has its stored time, unless the mount knows of a later change.
+    /// The attributes of an open file or folder. A folder has its stored times, unless the mount knows of a later change.
     pub(crate) fn stat(&self, file: impl AsFd, kind: Kind, facts: &Statx, record: Option<&Record>) -> Stat {
         let mut stat = Stat::new(kind, facts, record);
-        if kind == Kind::Directory
-            && self.caches().data == Cache::Daemon
-            && let Some((written, stored)) = stored_times(file)
-            // A change moves both times. A time in the future was set by a client.
-            && (stat.written <= stored || stat.written > time_of(facts.stx_ctime))
-        {
+        let is_stored = kind == Kind::Directory && self.caches().data == Cache::Daemon;
+        let Some((written, stored)) = is_stored.then(|| stored_times(file)).flatten() else { return stat };
+        let on_host = time_of(facts.stx_ctime);
+        // A change moves both times. A time in the future was set by a client.
+        if stat.written <= stored || stat.written > on_host {
             stat.written = written;
         }
+        // NFS clients check their caches by the change time, which the mount shows just as late.
+        let changed = on_host.max(stored);
+        stat.changed = record.map_or(changed, |record| record.changed(changed));
         stat
     }
 }

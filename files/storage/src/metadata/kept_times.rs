@@ -70,10 +70,10 @@ impl Handle {
     /// Changes attributes or times. The change time moves unless this handle keeps it.
     pub fn change_metadata(&self, change: impl FnOnce(&Handle) -> Result<()>) -> Result<()> {
         if !self.keeps_changed() {
-            return change(self);
+            return self.with_new_change_time(change);
         }
         self.before_change()?;
-        change(self)?;
+        self.with_new_change_time(change)?;
         let stored = self.current_record()?.and_then(|record| record.changed);
         if self.change_time_to_store(stored) == stored {
             return Ok(());

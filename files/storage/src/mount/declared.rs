@@ -42,14 +42,14 @@ impl Declared {
         let mounts = mounts_of(&folder)?;
         let unknown = Declared { storage: Storage::Other, ..Declared::default() };
         // A container may have only a folder of the mount, and then relies on probes.
-        let Some(mount) = mounts.iter().max_by_key(|mount| mount.shows_top) else { return Ok(unknown) };
+        let Some(mount) = mounts.iter().max_by_key(|mount| mount.shows_top()) else { return Ok(unknown) };
         let mut declared = Declared { file_system: mount.file_system, options: mount.options.clone(), ..unknown };
         if mount.file_system == FileSystem::Ceph {
             (declared.lacks_inode_limit, declared.drops_old_pages, declared.coherent) = (true, true, !mount.is_fuse);
             declared.snapshot_folder =
                 mount.options.split(',').find_map(|option| option.strip_prefix("snapdirname=")).map(str::to_owned);
             declared.storage = CephMount::of(&folder, mount)?.map_or(Storage::Other, Storage::Ceph);
-        } else if mount.file_system == FileSystem::Gluster && mount.shows_top {
+        } else if mount.file_system == FileSystem::Gluster && mount.shows_top() {
             declared.storage = Storage::Gluster(Vec::new());
             match std::fs::read(mount.point.join(GLUSTER_GRAPH)).map_err(Error::from) {
                 Ok(graph) => declared.read_graph(&String::from_utf8_lossy(&graph)),

@@ -34,10 +34,55 @@ pub(crate) struct MountEntry {
     pub(crate) point: PathBuf,
     /// The block device of a local file system.
     pub(crate) source: PathBuf,
-    /// False for a bind mount of a folder.
-    pub(crate) shows_top: bool,
+    /// The folder of the device that the mount shows.
+    pub(crate) root: PathBuf,
     /// The options of the file system, separated by commas.
     pub(crate) options: String,
+}
+
+impl MountEntry {
+    /// False for a bind mount of a folder.
+    pub(crate) fn shows_top(&self) -> bool {
+        self.root == Path::new("/")
+    }
+
+    /// The folder of the remote storage that the device shows, as far as the source names it.
+    /// None for a local file system.
+    fn remote_root(&self) -> Option<PathBuf> {
+        let source = self.source.to_string_lossy();
+        let named = match self.file_system {
+            FileSystem::Gluster => source.rsplit(':').next(),
+            FileSystem::Ceph | FileSystem::Nfs => source.split_once('/').map(|(_, path)| path),
+            _ if self.is_fuse => None,
+            _ => return None,
+        };
+        Some(Path::new("/").join(named.unwrap_or_default()))
+    }
+
+    /// The folder at this path, which is the mount's point or lies below that.
+    fn place_of(&self, path: &Path) -> Place {
+        let on_device = self.root.join(path.strip_prefix(&self.point).unwrap_or(path));
+        let on_storage = self.remote_root().map(|root| root.join(on_device.strip_prefix("/").unwrap_or(&on_device)));
+        Place { path: path.to_owned(), mount: self.clone(), on_device, on_storage }
+    }
+}
+
+/// A folder, with the paths that it has behind its mount.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Place {
+    pub(super) path: PathBuf,
+    pub(super) mount: MountEntry,
+    on_device: PathBuf,
+    /// None on a local file system.
+    pub(super) on_storage: Option<PathBuf>,
+}
+
+impl Place {
+    /// True if both are on one device, and one of them is in the other.
+    pub(super) fn meets(&self, other: &Place) -> bool {
+        self.mount.device == other.mount.device
+            && (self.on_device.starts_with(&other.on_device) || other.on_device.starts_with(&self.on_device))
+    }
 }
 
 /// The mounts of the file system that an open file is on.
@@ -56,7 +101,7 @@ pub(crate) fn mounts_of_device(device: &str) -> Result<Vec<MountEntry>> {
 
 /// All mounts of the process. It tells where two paths lead to the same files through a bind mount.
 #[derive(Debug, Default)]
-pub struct MountTable(Vec<(Vec<u8>, PathBuf, PathBuf)>);
+pub struct MountTable(Vec<MountEntry>);
 
 impl MountTable {
     /// Reads the mounts of this process from the kernel.
@@ -67,7 +112,7 @@ impl MountTable {
     /// One mount point for each mounted CephFS, without bind mounts of its folders.
     pub fn ceph_points() -> std::io::Result<Vec<PathBuf>> {
         let mut all = parse(&std::fs::read("/proc/self/mountinfo")?, None);
-        all.retain(|mount| mount.file_system == FileSystem::Ceph && mount.shows_top);
+        all.retain(|mount| mount.file_system == FileSystem::Ceph && mount.shows_top());
         all.sort_by(|one, other| one.device.cmp(&other.device));
         all.dedup_by(|one, other| one.device == other.device);
         Ok(all.into_iter().map(|mount| mount.point).collect())
@@ -75,38 +120,24 @@ impl MountTable {
 
     /// The folders on which something is mounted.
     pub fn points(&self) -> impl Iterator<Item = &Path> {
-        self.0.iter().map(|(_, _, point)| point.as_path())
+        self.0.iter().map(|mount| mount.point.as_path())
     }
 
-    /// Keeps each mount's device, the folder of that device which it shows, and its place.
-    fn parse(table: &[u8]) -> MountTable {
-        let path = |field: &[u8]| PathBuf::from(OsString::from_vec(unescaped(field)));
-        let entry = |line: &[u8]| {
-            let mut fields = line.split(|byte| *byte == b' ').skip(2);
-            Some((fields.next()?.to_vec(), path(fields.next()?), path(fields.next()?)))
-        };
-        MountTable(table.split(|byte| *byte == b'\n').filter_map(entry).collect())
+    pub(super) fn parse(table: &[u8]) -> MountTable {
+        MountTable(parse(table, None))
     }
 
-    /// The folders that a path and the mounts below it show, each as its device and its path on that device.
-    fn places(&self, path: &Path) -> Vec<(&[u8], PathBuf)> {
-        let above = self
-            .0
-            .iter()
-            .filter_map(|(device, root, point)| Some((point, (&device[..], root.join(path.strip_prefix(point).ok()?)))));
-        let own = above.max_by_key(|(point, _)| point.as_os_str().len()).map(|(_, place)| place);
-        let below = self.0.iter().filter(|(.., point)| point.starts_with(path) && point != path);
-        own.into_iter().chain(below.map(|(device, root, _)| (&device[..], root.clone()))).collect()
+    /// The folder at a path, and then the folders that are mounted below it.
+    pub(super) fn places(&self, path: &Path) -> Vec<Place> {
+        let own = self.0.iter().filter(|mount| path.starts_with(&mount.point)).max_by_key(|mount| mount.point.as_os_str().len());
+        let below = self.0.iter().filter(|mount| mount.point.starts_with(path) && mount.point != path);
+        own.map(|mount| mount.place_of(path)).into_iter().chain(below.map(|mount| mount.place_of(&mount.point))).collect()
     }
 
     /// True if a file can be reached below both of these paths, which have no symbolic links.
     pub fn overlap(&self, one: &Path, other: &Path) -> bool {
         let others = self.places(other);
-        self.places(one).iter().any(|(device, path)| {
-            others
-                .iter()
-                .any(|(other_device, other)| device == other_device && (path.starts_with(other) || other.starts_with(path)))
-        })
+        self.places(one).iter().any(|place| others.iter().any(|other| place.meets(other)))
     }
 }
 
@@ -135,7 +166,7 @@ fn parse(table: &[u8], device: Option<&str>) -> Vec<MountEntry> {
             device: String::from_utf8_lossy(own).into_owned(),
             source: OsString::from_vec(unescaped(source)).into(),
             point: OsString::from_vec(unescaped(point)).into(),
-            shows_top: *root == b"/",
+            root: OsString::from_vec(unescaped(root)).into(),
             options: String::from_utf8_lossy(&unescaped(options)).into_owned(),
         })
     };
@@ -175,8 +206,10 @@ mod tests {
             40 21 0:50 / /mnt/our\\040files rw shared:7 master:2 - fuse.glusterfs store:/v0 rw,allow_other\n\
             41 21 0:50 /sales /srv/sales rw - fuse.glusterfs store:/v0 rw,allow_other\n\
             42 21 0:5 / /mnt/ceph rw - ceph 10.0.0.1:/ rw,snapdirname=old\n";
-        let found: Vec<_> =
-            parse(table, Some("0:50")).into_iter().map(|mount| (mount.file_system, mount.point, mount.shows_top)).collect();
+        let found: Vec<_> = parse(table, Some("0:50"))
+            .into_iter()
+            .map(|mount| (mount.file_system, mount.point.clone(), mount.shows_top()))
+            .collect();
         assert_eq!(
             found,
             [(FileSystem::Gluster, "/mnt/our files".into(), true), (FileSystem::Gluster, "/srv/sales".into(), false)]

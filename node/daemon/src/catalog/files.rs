@@ -10,7 +10,7 @@ use identity::auth::Users;
 use lease::{Catalog, CatalogKey};
 use rpc::proto::v1 as pb;
 use rustix::fs::Access;
-use storage::{History, MountTable};
+use storage::{History, MountTable, Reach};
 use tenure_catalog::{Draft, Kind, Record, Refusal, address_of, folder_of, key, overlap, quoted, share_spec, user_record};
 use tenure_common::config::{Period, share_record};
 use tonic::Status;
@@ -155,6 +155,8 @@ impl CatalogNode {
             records.filter_map(|record| Some(Record::of_message(Kind::named(&record.kind).ok()?, record))).collect();
         let (file_shares, applied) = (if request.files_imported { Vec::new() } else { self.file_shares() }, self.applied());
         let mut folders = BTreeMap::new();
+        let mut moved = Vec::new();
+        let mut vacated = request.replaced.clone();
         let survey_deadline = Instant::now() + SURVEYS_WITHIN;
         for record in &records {
             if !request.files_imported {
@@ -171,7 +173,14 @@ impl CatalogNode {
                     self.check_served(record, before.as_ref()).map_err(|why| format!("{record} cannot be served: {why}"))?;
                 refuse_exposure(record, before.as_ref(), survey_deadline)?;
                 // A share inside another is reached from that one's root, without following a link.
-                folders.extend(folder.filter(|_| record.text("inside").is_none()).map(|folder| (record.name.as_str(), folder)));
+                let Some(folder) = folder.filter(|_| record.text("inside").is_none()) else { continue };
+                if before.is_none_or(|before| before.list(key::PATH) != record.list(key::PATH)) {
+                    moved.push(record);
+                    vacated.extend(record.parsed::<u64>(key::ID));
+                } else {
+                    vacated.retain(|id| record.parsed(key::ID) != Some(*id));
+                }
+                folders.insert(record.name.as_str(), folder);
             }
         }
         // The drafting node has compared the paths as they are written. Symbolic links can still make two of them one folder.
@@ -193,8 +202,34 @@ impl CatalogNode {
                 quoted(outer),
                 quoted(inner)
             )),
-            None => Ok(()),
+            None => self.refuse_second_mounts(&moved, &vacated),
         }
+    }
+
+    /// Refuses the `moved` or new shares if they reach another share's files through a mount. The
+    /// shares with the `vacated` ids give their folders up.
+    fn refuse_second_mounts(&self, moved: &[&Record], vacated: &[u64]) -> Result<(), String> {
+        let known = self.front.iter().flat_map(|front| front.shares.reaches());
+        let stays = |id: u64| !vacated.contains(&id);
+        let mut others: Vec<(String, Arc<Reach>)> = known
+            .filter(|(slot, _)| stays(slot.config().share.get()))
+            .map(|(slot, reach)| (slot.config().name.clone(), reach))
+            .collect();
+        for (share, folder) in moved.iter().filter_map(|share| Some((share, folder_of(share)?))) {
+            let unusable = |error| format!("the folder of {share} cannot be compared with those of other shares: {error}");
+            let reach = Reach::of(&folder).map_err(unusable)?;
+            for (name, theirs) in &others {
+                if reach.overlaps(theirs).map_err(unusable)? {
+                    return Err(format!(
+                        "the folders of {share} and share {0} overlap through a mount, so they would not share their locks: \
+                         use the path that {0} has for these files",
+                        quoted(name)
+                    ));
+                }
+            }
+            others.push((share.name.clone(), Arc::new(reach)));
+        }
+        Ok(())
     }
 
     /// Checks a share or an address for this node's SMB server. Returns the real folder of a share.

@@ -98,9 +98,10 @@ pub(super) fn with_client_traits(wanted: Wanted, context: &Context, request: &Cr
 /// True if the request comes from Linux' SMB client. With `vers=3.0` or `2.1` only its contexts
 /// show that: beside a durable open Linux asks for the file's id, and Windows and Macs for the
 /// maximal access.
-fn is_of_linux(context: &Context, request: &CreateRequest<'_>) -> bool {
+pub(super) fn is_of_linux(context: &Context, request: &CreateRequest<'_>) -> bool {
     let contexts = &request.contexts;
-    let wants_durable = contexts.durable || contexts.durable_v2.is_some();
+    let reconnects = contexts.durable_reconnect.is_some() || contexts.durable_reconnect_v2.is_some();
+    let wants_durable = reconnects || contexts.durable || contexts.durable_v2.is_some();
     let has_its_contexts = wants_durable && contexts.on_disk_id && contexts.maximal_access.is_none();
     context.connection.has_negotiated_posix() || has_its_contexts
 }

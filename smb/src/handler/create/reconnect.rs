@@ -6,6 +6,7 @@ use std::time::Duration;
 use files::{Created, Error, Reconnecting, Share, Waiter as _, Wanted};
 use lease::{DurableRequest, Rejection};
 
+use super::check::is_of_linux;
 use crate::handler::names;
 use crate::ntstatus::status;
 use crate::request::Context;
@@ -13,7 +14,7 @@ use crate::server_identity::seal_of;
 use crate::wire::create::contexts::DurableFlags;
 use crate::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest, ShareAccess};
 use crate::wire::negotiate::Dialect;
-use crate::wire::{HeaderFlags, NtStatus};
+use crate::wire::{FileId, HeaderFlags, NtStatus};
 
 /// The open that is wanted back, if one is. Contexts that do not go together are an error. What else the CREATE says does not count,
 /// and may be nonsense (observed).
@@ -79,20 +80,43 @@ pub(super) async fn answer(
 ) -> Result<Created, NtStatus> {
     context.begin_opening(again.lease.map(|lease| lease.key))?;
     let file_id = request.contexts.durable_reconnect_v2.map(|v2| v2.file_id).or(request.contexts.durable_reconnect);
-    let wanted = again.clone();
-    let created = match file_id.and_then(seal_of) {
-        Some(seal) => {
-            let repeated = repeated_open(request, &again, context.is_mac())
-                .map(|wanted| super::check::with_client_traits(wanted, context, request))
-                .transpose()?;
-            share.reconnect_sealed(&mut context.caller()?, again, seal, repeated).await
+    let mut created = take_back(context, share, request, &again, file_id).await?;
+    if let Some(open) = again.open.filter(|_| is_unknown(&created)) {
+        let service = Arc::clone(&context.life.service);
+        let session = Arc::clone(context.session()?);
+        if service.await_disconnect_of(session.id, open).await.map_err(status)? {
+            created = take_back(context, share, request, &again, file_id).await?;
         }
-        None => share.reconnect(&mut context.caller()?, again).await,
-    };
-    let created = created.inspect_err(|error| report_loss(context, share, &wanted, error)).map_err(status)?;
+        // After "not found" Linux would open whichever file has the name now, without its locks,
+        // and tell no program. A previous version is always the same file, and has no locks.
+        let would_lose_open = request.contexts.timewarp.is_none() && session.open(open).is_none();
+        if is_unknown(&created) && would_lose_open && is_of_linux(context, request) {
+            service.lose_open(session.id, open).await.map_err(status)?;
+            created = Err(Error::Rejected(Rejection::FileForcedClosed));
+        }
+    }
+    let created = created.inspect_err(|error| report_loss(context, share, &again, error)).map_err(status)?;
     // The open is as durable as it was, which is not said again (observed; MS-SMB2 leaves it to the server).
     // A Mac that has asked for a durable open by its old CreateGuid expects an answer to that.
     Ok(Created { durable: created.durable.filter(|_| file_id.is_none()), ..created })
+}
+
+/// One try of a reconnect. The outer error is a fault of the request.
+async fn take_back(
+    context: &mut Context,
+    share: &Arc<Share>,
+    request: &CreateRequest<'_>,
+    again: &Reconnecting,
+    file_id: Option<FileId>,
+) -> Result<files::Result<Created>, NtStatus> {
+    let Some(seal) = file_id.and_then(seal_of) else { return Ok(share.reconnect(&mut context.caller()?, again.clone()).await) };
+    let repeated = repeated_open(request, again, context.is_mac());
+    let repeated = repeated.map(|wanted| super::check::with_client_traits(wanted, context, request)).transpose()?;
+    Ok(share.reconnect_sealed(&mut context.caller()?, again.clone(), seal, repeated).await)
+}
+
+fn is_unknown(created: &files::Result<Created>) -> bool {
+    matches!(created, Err(Error::Rejected(Rejection::NoSuchDurableOpen)))
 }
 
 /// Logs a refused reconnect. Linux also gets a lease break, so that it drops its cache.

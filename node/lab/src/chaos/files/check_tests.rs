@@ -246,6 +246,7 @@ fn only_a_node_that_is_cut_off_may_break_a_writers_own_lease() {
     assert!(is_broken(true, &[("pause", 6, 7), ("stop", 8, 9)]));
     assert!(!is_broken(false, &[("pause", 6, 7), ("restart", 8, 9)]));
     assert!(is_broken(false, &[("restart", 8, 9)]));
+    assert!(is_broken(false, &[]) && is_broken(false, &[("pause", 1, 2)]));
 }
 
 #[test]

@@ -186,6 +186,6 @@ impl Circumstances {
             return self.near(at).last().is_some_and(|fault| fault.effects.contains(&Effect::CutOff));
         }
         // This command's own faults overlap, so any abrupt one may have cost a node the majority.
-        self.near(at).next().is_none() || self.near(at).any(|fault| !fault.effects.contains(&Effect::Orderly))
+        self.near(at).any(|fault| !fault.effects.contains(&Effect::Orderly))
     }
 }
