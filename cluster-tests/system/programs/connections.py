@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -20,7 +21,7 @@ SMALL, LARGE = 20, 400
 
 
 class Stage:
-    """One mount through the pool's address, which is the only connection to that."""
+    """A share, which Linux mounts with these options for each step."""
 
     def __init__(self, cluster: Cluster, linux: Linux, share: str, options: str) -> None:
         self.cluster, self.linux, self.share, self.options = cluster, linux, share, options
@@ -41,8 +42,9 @@ class Stage:
     def end_connection(self, point: Path, how: str) -> None:
         (node,) = holders(V4)
         if how == "reset":
-            port = run(*on(node), "ss", "-Htn", "state", "established", "src", f"{V4}:445").split()[-1].rpartition(":")[2]
-            rule = f"type filter hook input priority 0; tcp sport {port} tcp dport 445 reject with tcp reset;"
+            connections = run(*on(node), "ss", "-Htn", "state", "established", "sport", "445").splitlines()
+            ports = ", ".join(line.rpartition(":")[2].strip() for line in connections if V4 in line)
+            rule = f"type filter hook input priority 0; tcp sport {{ {ports} }} tcp dport 445 reject with tcp reset;"
             equal(output(*on(node), "nft", "-f", "-", typed=f"table ip wall {{\nchain input {{ {rule} }}\n}}\n"), "")
             self.await_return(point)
             run(*on(node), "nft", "delete", "table", "ip", "wall")
@@ -87,8 +89,8 @@ class Stage:
         with self.mounted() as own:
             file = self.linux.call(os.open, own / "evicted", os.O_RDWR | os.O_CREAT)
             self.linux.call(guest_calls.write, file, b"first")
-            (session,) = (one for one in self.cluster.json("session", "list")["sessions"] if one["user"] == "ann")
-            self.cluster.do("client", "evict", session["client"], "--yes")
+            (client,) = set(re.findall(r'"client": "(\w+)"', self.cluster.do("file", "who", self.host / "evicted", "-o", "json")))
+            self.cluster.do("client", "evict", client, "--yes")
             self.await_return(own)
             assert self.linux.error(guest_calls.write, file, b"second")
             equal((self.host / "evicted").read_text(), "first")

@@ -35,7 +35,8 @@ impl Mount {
         store_hint(folder, WRITTEN_XATTR, [written, SystemTime::now()].map(|time| filetime(time).to_le_bytes()).as_flattened())
     }
 
-    /// The attributes of an open file or folder. A folder has its stored times, unless the mount knows of a later change.
+    /// The attributes of an open file or folder. A folder has its stored times, unless the mount
+    /// knows of a later change.
     pub(crate) fn stat(&self, file: impl AsFd, kind: Kind, facts: &Statx, record: Option<&Record>) -> Stat {
         let mut stat = Stat::new(kind, facts, record);
         let is_stored = kind == Kind::Directory && self.caches().data == Cache::Daemon;

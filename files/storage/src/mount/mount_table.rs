@@ -50,11 +50,14 @@ impl MountEntry {
     /// None for a local file system.
     fn remote_root(&self) -> Option<PathBuf> {
         let source = self.source.to_string_lossy();
-        let named = match self.file_system {
-            FileSystem::Gluster => source.rsplit(':').next(),
-            FileSystem::Ceph | FileSystem::Nfs => source.split_once('/').map(|(_, path)| path),
-            _ if self.is_fuse => None,
-            _ => return None,
+        let named = if self.file_system == FileSystem::Gluster {
+            source.rsplit(':').next()
+        } else if matches!(self.file_system, FileSystem::Ceph | FileSystem::Nfs) {
+            source.split_once('/').map(|(_, path)| path)
+        } else if self.is_fuse {
+            None
+        } else {
+            return None;
         };
         Some(Path::new("/").join(named.unwrap_or_default()))
     }
