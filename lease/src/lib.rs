@@ -72,7 +72,7 @@ pub use state::LostMaker;
 #[doc(hidden)]
 pub use state::left_writes::LeftWrites;
 #[doc(hidden)]
-pub use state::{FileLimit, LOCK_BYTES, OPEN_BYTES, OldHandle};
+pub use state::{FileLimit, KeptOpen, LOCK_BYTES, OPEN_BYTES, OldHandle};
 pub use time::LogTime;
 #[doc(hidden)]
 pub use vocabulary::{INTERNAL_OPTIONS, OPTION_BEHIND_LINK, OPTION_MAY_BE_ABANDONED, OPTION_NAMED_BY_LINK, OPTION_POSIX};

@@ -12,8 +12,8 @@ use files::budget::Memory;
 use files::posix::{FileType, Inode, InodeAttributes};
 use files::{Audited, Caller};
 
-pub(crate) use self::decode::Request;
 use self::decode::Action;
+pub(crate) use self::decode::Request;
 use super::attributes;
 use super::serving::{Attempt, Incoming, Task};
 use crate::entries::stale;
