@@ -196,10 +196,10 @@ impl Open {
                 if asked.elapsed() > holds {
                     Ok(Attempt::TooLate(change))
                 } else if service.allows() && !(call.is_some() && share.is_withdrawn()) {
-                    let begun = Instant::now();
+                    let started = Instant::now();
                     let changed = archive.set(handle, change(handle));
                     let changed = changed.and_then(|changed| needed_sync.store(handle, mark, with_names).map(|()| changed));
-                    if changed.is_ok() && call.is_some() && service.shares.fencing.calls.is_late(share.volume.id(), begun) {
+                    if changed.is_ok() && call.is_some() && service.shares.fencing.calls.is_late(share.volume.id(), started) {
                         service.shares.fencing.calls.report_late(&share.config(), &handle.table_path(), range, asked.elapsed());
                     }
                     changed.map(Attempt::Made)

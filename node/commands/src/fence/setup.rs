@@ -204,7 +204,7 @@ pub(crate) async fn for_new_node(state: &Path) -> Option<String> {
     match setup.set_up(&node).await {
         Ok(SetupReport { keyring, words, .. }) if words == node.fence.ceph => return Some(keyring),
         Ok(SetupReport { words, .. }) => {
-            eprintln!("warning: the fence on CephFS needs this below [fence] in the node's file: ceph = {words:?}")
+            eprintln!("warning: the fence on CephFS needs this below [fence] in the node's file: ceph = {words:?}");
         }
         Err(why) => eprintln!("warning: this node has no fence on CephFS until you run tenure fence setup: {why}"),
     }
