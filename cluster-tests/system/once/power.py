@@ -8,10 +8,11 @@ from functools import partial
 from pathlib import Path
 
 from harness import raw_nfs, raw_smb
+from harness.client import ALL
 from harness.cluster import EXPORTED, UIDS, put
 from harness.host import PATIENCE, equal
 from harness.raw_nfs import opaque, words
-from harness.raw_smb import ALL, MAY_WRITE, NEW, Smb
+from harness.raw_smb import MAY_WRITE, NEW, Smb
 from harness.runner import Checks
 
 from once.clients import PROTECTED_DACL, UNCHECKED, nfs_port, patiently
