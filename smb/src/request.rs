@@ -22,7 +22,7 @@ use crate::connection::Connection;
 use crate::crypto::Signer;
 use crate::life::{Life, OpeningGuard};
 use crate::open::Outstanding;
-use crate::session::{ClientKind, Session, Tree};
+use crate::session::{Session, Tree};
 use crate::wire::{Command, Header, HeaderFlags, NtStatus, Target};
 
 /// What a request is about, and what its answer needs to know.
@@ -210,11 +210,6 @@ impl Context {
         self.compound.related.open = opened.ok();
         self.compound.related.failed = opened.err();
         self.compound.related.is_done = false;
-    }
-
-    /// True unless the session has shown that its client is not Linux' kernel.
-    pub(crate) fn is_of_linux_kernel(&self) -> bool {
-        !self.is_mac() && self.session.as_ref().is_some_and(|session| session.client_traits.kind() == ClientKind::Linux)
     }
 
     /// True for Linux, in a session that replaces a lost one.

@@ -14,16 +14,26 @@ from harness.host import PATIENCE, equal, run, suspend, until
 from harness.raw import outcome
 from harness.raw_nfs import opaque, with_mode, words
 from harness.raw_smb import (
+    CREATE,
     DELETE_ON_CLOSE,
     DISPOSITION,
     MAY_DELETE,
     MAY_WRITE,
+    OPEN,
     OPEN_OR_NEW,
+    RENAME,
+    SAME_FILE,
+    SET,
+    SHARE_ALL,
     Smb,
+    create_request,
+    new_name,
+    setting,
 )
 
 from once.clients import (
     ACL_ATTRIBUTE,
+    CLOSING,
     PLACEHOLDER,
     UNCHECKED,
     Linux,
@@ -221,9 +231,12 @@ def check_linux_gets_no_refusal_after_which_it_deletes_the_target() -> None:
         cluster.form(3)
         folder = put(cluster.open_share(PLACE.share, *SHARES[PLACE.share]) / PLACE.folder, None, 0o1777, "bob")
         put(folder / "old", "of another user", 0o644, "bob")
-        equal(outcome(Linux(PLACE).rename), "ACCESS_DENIED")
+        # The node knows the kernel's client by its request for the file's id.
+        opening = (CREATE, create_request("folder/old", (MAY_DELETE, SHARE_ALL, OPEN, 0), {b"QFid": b""}))
+        rename = [opening, (SET, setting(SAME_FILE, RENAME, new_name("folder/new", True))), CLOSING]
+        equal(outcome(Linux(PLACE).smb.compound, rename), "ACCESS_DENIED")
         Linux(PLACE).save()
-        equal(outcome(Linux(PLACE).rename), "SHARING_VIOLATION")
+        equal(outcome(Linux(PLACE).smb.compound, rename), "SHARING_VIOLATION")
 
 
 def check_a_repeat_spares_a_file_that_was_made_through_the_lost_node() -> None:

@@ -25,7 +25,7 @@ const UNDERSTOOD: [NtStatus; 3] = [NtStatus::NO_MORE_FILES, NtStatus::NETWORK_SE
 pub(crate) fn instead_of(refusal: NtStatus, context: &Context, message: &[u8], out: &mut Vec<u8>) -> Answer {
     // Linux asks for the first page together with its CREATE, and reports an error of that.
     let is_further_page = context.header.command == Command::QueryDirectory && !context.header.flags.contains(HeaderFlags::RELATED);
-    if !is_further_page || !context.is_of_linux_kernel() || UNDERSTOOD.contains(&refusal) {
+    if !is_further_page || !context.is_linux() || UNDERSTOOD.contains(&refusal) {
         return Err(refusal);
     }
     let request = QueryDirectoryRequest::decode(message).map_err(malformed)?;

@@ -16,7 +16,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let request = QueryDirectoryRequest::decode(message).map_err(malformed)?;
     let open = context.open(request.file_id)?;
     let answered = list(context, &open, request, out).await?;
-    if context.is_of_linux_kernel() && open.has_listed_all() {
+    if context.is_linux() && open.has_listed_all() {
         context.mark_as_listed_whole();
     }
     Ok(answered)

@@ -61,15 +61,14 @@ pub(super) struct Records {
 }
 
 impl Context {
-    /// True for the kernel's client, whichever dialect it speaks.
+    /// True unless the session has shown that its client is not Linux' kernel.
     pub(crate) fn is_linux(&self) -> bool {
-        let has_its_traits = self.session.as_ref().is_some_and(|session| session.client_traits.kind() == ClientKind::Linux);
-        self.connection.has_negotiated_posix() || has_its_traits && !self.is_mac()
+        !self.is_mac() && self.session.as_ref().is_some_and(|session| session.client_traits.kind() == ClientKind::Linux)
     }
 
     /// True if the client repeats its requests after a failover, so its changes get keys.
     pub(crate) fn client_repeats_requests(&self) -> bool {
-        self.is_linux() || self.is_mac()
+        self.connection.has_negotiated_posix() || self.is_linux() || self.is_mac()
     }
 
     /// Begins the change that this compound asks for. True if an earlier try has done all its work.

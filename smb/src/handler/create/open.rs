@@ -217,7 +217,7 @@ async fn open_file(
     }
     // A Mac repeats a CREATE with its CreateGuid, but without the replay flag.
     let may_be_unflagged = wanted.create_guid().is_some() && !wanted.replay && context.is_mac() && context.is_of_returned_client();
-    let may_outlive_name = context.is_linux() || wanted.is_through_link();
+    let may_outlive_name = context.posix || context.is_linux() || wanted.is_through_link();
     Ok(match share.open(&mut context.caller()?, wanted).await {
         Err(Error::File(Exists) | Error::Rejected(lease::Rejection::DuplicateObjectId)) if may_be_unflagged => {
             let wanted = Wanted { replay: true, ..attempt.wanted(context)? };
