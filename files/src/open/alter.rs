@@ -70,20 +70,20 @@ impl Open {
     /// second one undoes no later change.
     async fn was_altered_before(&self, caller: &mut Caller<'_>, key: RequestKey, aspect: Aspect) -> Result<bool> {
         while let Some(intent) = caller.take_earlier_try(key).await? {
-            // An earlier step that was made twice has left a second record.
-            let first = match intent.change {
-                NameChange::Alter(first) if first.aspect == aspect => first,
-                _ => continue,
-            };
+            let NameChange::Alter(first) = intent.change else { continue };
+            if first.aspect != aspect {
+                // An earlier step that was made twice has left a second record.
+                continue;
+            }
             let is_same_file = intent.file == self.key;
-            return match aspect {
+            if matches!(aspect, Aspect::Size(_)) && (first.is_uncertain || !is_same_file) {
                 // The client would write into a file that it takes for empty.
-                Aspect::Size(_) if first.is_uncertain || !is_same_file => Err(refuse_repeat(&self.share, &self.handle.path())),
-                _ if first.is_uncertain && is_same_file => {
-                    Ok(self.run(caller, Cost::Long, move |handle| value_of(handle, aspect)).await? != first.value)
-                }
-                _ => Ok(true),
-            };
+                return Err(refuse_repeat(&self.share, &self.handle.path()));
+            }
+            if !first.is_uncertain || !is_same_file {
+                return Ok(true);
+            }
+            return Ok(self.run(caller, Cost::Long, move |handle| value_of(handle, aspect)).await? != first.value);
         }
         Ok(false)
     }
@@ -103,11 +103,11 @@ impl Service {
             opened => opened?,
         };
         let (size, found) = share.run(Cost::Long, move || Ok((handle.stat()?.size, value_of(&handle, aspect)?))).await?;
-        Ok(match aspect {
-            Aspect::Size(wanted) if wanted == size => IntentCommand::Resolve { number, done: true },
-            _ if found == value => IntentCommand::Resolve { number, done: false },
-            // A rival may have written since the truncation, and other aspects take several calls.
-            _ => IntentCommand::Repeat(RepeatCommand::ResolveAsUncertain { number, value: found }),
-        })
+        let is_done = aspect == Aspect::Size(size);
+        if is_done || found == value {
+            return Ok(IntentCommand::Resolve { number, done: is_done });
+        }
+        // A rival may have written since the truncation, and other aspects take several calls.
+        Ok(IntentCommand::Repeat(RepeatCommand::ResolveAsUncertain { number, value: found }))
     }
 }

@@ -162,9 +162,10 @@ impl Service {
         for doubt in doubts {
             let Doubt { number, intent, .. } = &doubt;
             let number = *number;
-            let found = match intent.change {
-                NameChange::Alter(alteration) => self.resolve_alteration(&share, number, intent, alteration).await,
-                _ => self.look_at_storage(&share, &doubt).await.map(|done| IntentCommand::Resolve { number, done }),
+            let found = if let NameChange::Alter(alteration) = intent.change {
+                self.resolve_alteration(&share, number, intent, alteration).await
+            } else {
+                self.look_at_storage(&share, &doubt).await.map(|done| IntentCommand::Resolve { number, done })
             };
             match found {
                 Ok(command) => told.extend(self.table.begin_intent_command(&command)),

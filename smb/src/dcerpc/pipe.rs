@@ -71,7 +71,8 @@ impl Pipes {
         let bytes_max = if token.is_anonymous() { SMALL_ARGUMENT_BYTES_MAX } else { ARGUMENT_BYTES_MAX };
         let association = Some(Association::new(Arc::clone(config), peer.to_owned(), interfaces, bytes_max));
         let (policies, listing, input, output, written) = Default::default();
-        let id = OpenId::new(rand::random::<u64>() >> 1);
+        // The two highest bits of a FileId are flags.
+        let id = OpenId::new(rand::random::<u64>() >> 2);
         let pipe = Pipe { association, token, policies, listing, input, output, written, charged, buffers: None };
         all.insert(id, Arc::new(pipe.into()));
         Ok(id)

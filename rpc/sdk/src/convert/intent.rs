@@ -78,7 +78,7 @@ fn intent_to(intent: &Intent) -> Option<pb::Intend> {
         NameChange::Link(_) => pb::NameChange::Link,
         NameChange::Remove => pb::NameChange::Remove,
         NameChange::Make => pb::NameChange::Make,
-        _ => return None,
+        NameChange::MakeMarked(_) | _ => return None,
     };
     let (session, open) = intent.through.map_or((0, 0), |(session, open)| (session.get(), open.get()));
     let new_name = intent.new_name().map(|name| pb::NewName {
