@@ -33,7 +33,7 @@
 /// | 25 | no rule of the table: the nodes serve NFS with Kerberos |
 /// | 26 | no rule of the table: the nodes refuse disabled users, and serve `tenure web` |
 /// | 27 | the opens of SMB clients outlast a drain or the loss of their server, with their locks and leases |
-/// | 28 | every change that a client may repeat by its path has a key; only proof ends a quarantine |
+/// | 28 | every change that a client may repeat by its path has a key; Linux keeps its opens however its connection ends |
 pub const RULE_LEVEL: u32 = 28;
 
 /// A node serves clients only from this rule level on. Below it, the node applies the log by the

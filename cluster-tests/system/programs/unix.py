@@ -90,11 +90,13 @@ def a_save_replaces_a_file_that_a_program_reads(site: Site) -> None:
     reader = site.linux.call(os.open, site.two / "notes", os.O_RDONLY)
     equal(site.run("sed -i s/old/new/ notes; cat notes"), "new")
     equal(site.linux.call(os.read, reader, 9), b"old\n")
+    site.linux.call(os.close, reader)
     until("the reader's machine sees the new text", lambda: site.run("cat $two/notes || true") == "new")
-    site.linux.call(os.close, reader)
+    # Linux would go on reading the old file through this handle.
     reader = site.linux.call(os.open, site.one / "notes", os.O_RDONLY)
-    equal(site.run("sed -i s/new/newer/ notes; cat notes"), "newer")
+    has(site.run("! sed -i s/new/newer/ notes 2>&1"), "Device or resource busy")
     site.linux.call(os.close, reader)
+    equal(site.run("cat notes"), "new")
 
 
 def a_rename_replaces_a_read_only_file_and_an_empty_folder(site: Site) -> None:

@@ -27,8 +27,8 @@ pub(super) struct Actor {
     pub(super) nfs: bool,
     /// The features that the open has asked for, whatever the rule level.
     pub(super) features: Features,
-    /// The request is a compound of Linux or a Mac, for a program that expects POSIX.
-    pub(super) is_by_path: bool,
+    /// The client, if the request is a compound of Linux or a Mac. Its program expects POSIX.
+    pub(super) by_path: Option<ClientGuid>,
 }
 
 impl Actor {
@@ -36,15 +36,7 @@ impl Actor {
     pub(super) fn through(file: &File, open: &OpenRecord) -> Actor {
         let OpenRecord { id, parent, nfs, .. } = *open;
         let features = file.handle(id).map(Handle::features).unwrap_or_default();
-        Actor {
-            open: Some(id),
-            own: file.own_of(open),
-            parent,
-            parent_lease: open.parent_lease(),
-            nfs,
-            features,
-            is_by_path: false,
-        }
+        Actor { open: Some(id), own: file.own_of(open), parent, parent_lease: open.parent_lease(), nfs, features, by_path: None }
     }
 
     /// Who has none.
@@ -339,7 +331,8 @@ impl State {
     }
 
     /// A file that goes because another takes its name must not be open, nor any stream of it
-    /// (LS-066, LS-073). Linux and Macs may replace one whose opens share deletion.
+    /// (LS-066, LS-073). Linux and Macs may replace one that only other clients have open, if
+    /// those share deletion.
     pub(super) fn demand_target(
         &self,
         demands: &mut Demands,
@@ -352,7 +345,9 @@ impl State {
         let streams = streams.iter().filter_map(|stream| self.file(stream));
         let opens = streams.flat_map(|target| target.opens().iter().map(move |open| (target, open)));
         let gives_way = |target: &File, open: &OpenRecord| {
-            actor.is_by_path && target.key().stream.is_none() && open.share.0 & Share::DELETE != 0 && !open.delete_on_close
+            // Linux would answer later opens of the path with its own handle of the old file.
+            let is_of_other_client = actor.by_path.is_some_and(|client| client != open.client);
+            is_of_other_client && target.key().stream.is_none() && open.share.0 & Share::DELETE != 0 && !open.delete_on_close
         };
         // A client does not look a name up again while it may cache reads.
         let staying = opens.clone().filter(|(target, open)| self.follows_posix(target, open.id) || gives_way(target, open));

@@ -151,8 +151,8 @@ impl State {
     pub(super) fn actor_of(&self, intent: &Intent) -> Result<Actor, Rejection> {
         let actor = intent.through.map_or(Ok(Actor::without_open(None)), |(_, open)| self.actor(&intent.file, open))?;
         let of_client = intent.asked_by.zip(self.file(&intent.file)).map(|(asked, file)| file.own(Some(asked.client.guid()), None));
-        let is_by_path = intent.key.is_some() && intent.through.is_some() && self.rule_level() >= ALL_CHANGES_KEYED_SINCE;
-        Ok(Actor { parent: Some(intent.folder), own: of_client.unwrap_or(actor.own), is_by_path, ..actor })
+        let by_path = intent.through.and(intent.key).filter(|_| self.rule_level() >= ALL_CHANGES_KEYED_SINCE).map(|key| key.client);
+        Ok(Actor { parent: Some(intent.folder), own: of_client.unwrap_or(actor.own), by_path, ..actor })
     }
 
     fn subjects_of_intent(&self, intent: &Intent) -> Subjects {
