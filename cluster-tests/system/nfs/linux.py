@@ -332,7 +332,7 @@ def check_smb_clients_use_the_same_files() -> None:
         descriptor = linux.call(os.open, point / "counted/file", os.O_RDWR | os.O_CREAT)
         takes_entries(0, guest_calls.read_write_and_stat, descriptor)
         takes_entries(0, guest_calls.write_and_set_attributes, descriptor)
-        takes_entries(6, guest_calls.make_files, point / "counted", 2)
+        takes_entries(8, guest_calls.make_files, point / "counted", 2)
 
     with exporting() as cluster, booted() as linux:
         host = cluster.export("both")
