@@ -112,3 +112,6 @@ pub(crate) const BLOCKING_LOCKS_APART_SINCE: u32 = 27;
 pub(crate) const UNFINISHED_FILES_SINCE: u32 = 27;
 /// From this rule level on the loss of a connection strands the opens of Linux, whatever its cause.
 pub(crate) const LINUX_OUTLASTS_RESETS_SINCE: u32 = 28;
+/// From this rule level on the table knows which process of Linux has a lock, and strands each open
+/// through which Linux has locked.
+pub(crate) const LOCKING_PROCESSES_SINCE: u32 = 28;

@@ -88,6 +88,9 @@ pub struct Lock {
     /// The stream's allocation size in bytes, as the server sees it: a lock that begins behind it takes nobody's caching
     /// (MS-FSA 2.1.5.8).
     pub allocation: u64,
+    /// The process id in the request's header, if the client is Linux' kernel. The lock then
+    /// outlasts its connection, whether or not its open is durable (rule level 28).
+    pub linux_process: Option<u32>,
 }
 
 /// LOCK that unlocks (MS-SMB2 3.3.5.14.1): in order, as far as it gets.

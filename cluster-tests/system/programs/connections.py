@@ -72,6 +72,25 @@ class Stage:
             for file in (locked, renamed, rival):
                 linux.call(os.close, file)
 
+    def locks_outlast(self, how: str) -> None:
+        linux = self.linux
+        with self.mounted() as own, self.mounted_elsewhere() as other:
+            names = (f"idle-{how}", f"written-{how}")
+            held = [linux.call(os.open, own / name, os.O_RDWR | os.O_CREAT) for name in names]
+            for file in held:
+                linux.call(guest_calls.lock, file)
+            self.end_connection(own, how)
+            rivals = [linux.call(os.open, other / name, os.O_RDWR) for name in names]
+            equal([linux.error(guest_calls.lock, rival) for rival in rivals], ["EACCES"] * 2)
+            # The write makes Linux open the file again.
+            linux.call(guest_calls.write, held[1], b"under the lock")
+            equal([linux.error(guest_calls.lock, rival) for rival in rivals], ["EACCES"] * 2)
+            for file, rival in zip(held, rivals, strict=True):
+                linux.call(guest_calls.unlock, file)
+                linux.call(guest_calls.lock, rival)
+                linux.call(os.close, file)
+                linux.call(os.close, rival)
+
     def a_listing_is_whole_or_fails(self, how: str) -> None:
         with self.mounted() as own:
             small, large = (own / f"{how}-{count}" for count in (SMALL, LARGE))
@@ -109,3 +128,11 @@ def check_connections_end_without_a_silent_loss() -> None:
             plain.an_evicted_program_gets_an_error,
             *(partial(plain.a_listing_is_whole_or_fails, how) for how in ("drain", "kill")),
         )
+
+
+def check_locks_without_a_lease_outlast_their_connection() -> None:
+    with with_ann() as cluster, booted() as linux:
+        for share, options in (("nolease", f"{PLAIN},nolease"), ("oldest", PLAIN.replace("3.1.1", "2.0"))):
+            cluster.open_share(share)
+            stage = Stage(cluster, linux, share, options)
+            each(*(partial(stage.locks_outlast, how) for how in ("reset", "drain", "kill")))

@@ -21,6 +21,7 @@ impl Open {
         locks: Vec<RangeLock>,
         wait: bool,
         sequence: Option<LockSequence>,
+        linux_process: Option<u32>,
     ) -> Result<()> {
         self.check_locking()?;
         // A lock on a previous version has no writer to keep out.
@@ -35,8 +36,8 @@ impl Open {
         self.has_locked.store(true, Ordering::Relaxed);
         let stat = self.stat(caller).await?;
         // A host that has not given the data its place yet, or needs none for it, says less than there is.
-        let lock =
-            Lock { session: caller.session, open: self.id, locks, wait, sequence, allocation: stat.allocated.max(stat.size) };
+        let allocation = stat.allocated.max(stat.size);
+        let lock = Lock { session: caller.session, open: self.id, locks, wait, sequence, allocation, linux_process };
         let mut line = ParkingBackoff::default();
         loop {
             let underway = caller.reserve_in_file(Growth::locks(self.key.clone(), count), is_new.clone()).await?;

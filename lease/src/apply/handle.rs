@@ -11,9 +11,9 @@ use crate::levels::{INTENTS_SINCE, OUTAGES_SINCE};
 use crate::limits::{DURABLE_TIMEOUT_MAX, LONG_TIMEOUT_MAX};
 use crate::oplock::OplockLevel;
 use crate::outcome::{CreateAction, Grant, Outcome, Rejection};
-use crate::range::LockOwner;
+use crate::range::{Lock, LockOwner};
 use crate::state::{Answer, File, Handle, HoldId, Locks, OpenRecord, Scope, State, Survival};
-use crate::vocabulary::Opening;
+use crate::vocabulary::{OPTION_MAY_BE_ABANDONED, Opening};
 
 /// How long a durable open of version 1 is kept, and a resilient one whose client does not say.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(120);
@@ -116,6 +116,28 @@ impl State {
         })
     }
 
+    /// The handle of a session's open, or one that keeps nothing.
+    fn handle_or_blank(&self, file: &FileKey, open: OpenId, session: SessionId) -> Handle {
+        let known = self.file(file).and_then(|record| record.handle(open)).cloned();
+        known.unwrap_or_else(|| Handle {
+            survival: None,
+            timeout: Duration::ZERO,
+            until: None,
+            owner: self.user(session),
+            create_guid: None,
+            options: 0,
+            action: CreateAction::Opened,
+            replayable: false,
+            app: None,
+            position: 0,
+            former_path: None,
+            writes: Writes::Unstored,
+            stays_tracked: false,
+            stranded: None,
+            locks_in_doubt: None,
+        })
+    }
+
     /// The user of a session, if it is one in particular.
     pub(super) fn user(&self, session: SessionId) -> Option<Arc<str>> {
         self.session(session).and_then(|session| session.user.clone())
@@ -210,28 +232,22 @@ impl Step<'_> {
         }
         let timeout = if timeout.is_zero() { TIMEOUT_DEFAULT } else { timeout };
         let timeout = kept(timeout);
-        let known = self.state.file(&file).and_then(|record| record.handle(open)).cloned();
-        let owner = self.state.user(session);
-        let handle = known.unwrap_or(Handle {
-            survival: None,
-            timeout,
-            until: None,
-            owner,
-            create_guid: None,
-            options: 0,
-            action: CreateAction::Opened,
-            replayable: false,
-            app: None,
-            position: 0,
-            former_path: None,
-            writes: Writes::Unstored,
-            stays_tracked: false,
-            stranded: None,
-            locks_in_doubt: None,
-        });
+        let handle = self.state.handle_or_blank(&file, open, session);
         let survival = if handle.is_persistent() { Survival::Persistent } else { Survival::Resilient };
         self.state.edit_file(&file).put_handle(open, Handle { survival: Some(survival), timeout, replayable: false, ..handle });
         Ok(Outcome::Resilient { timeout })
+    }
+
+    /// Makes an open durable through which Linux locks. With `nolease` it has not asked for that,
+    /// but its programs rely on their locks after a failover all the same.
+    pub(super) fn keep_for_locks(&mut self, file: &FileKey, asked: &Lock) {
+        let handle = self.state.handle_or_blank(file, asked.open, asked.session);
+        if handle.survival.is_some() {
+            return;
+        }
+        let options = handle.options | OPTION_MAY_BE_ABANDONED;
+        let kept = Handle { survival: Some(Survival::Durable), timeout: TIMEOUT_DEFAULT, options, ..handle };
+        self.state.edit_file(file).put_handle(asked.open, kept);
     }
 
     /// Something is done through an open: its client has had the answer to its CREATE, and has no reason to repeat it (LS-179).

@@ -4,6 +4,7 @@ use super::Step;
 use super::demand::{Demands, Taken, Taker};
 use super::free::Wanted;
 use crate::id::{FileKey, OpenId, RequestId};
+use crate::levels::LOCKING_PROCESSES_SINCE;
 use crate::limits::{LockLimits, RANGES_PER_REQUEST_MAX};
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::range::{Lock, LockOwner, LockSequence, RangeLock, Unlock};
@@ -42,6 +43,12 @@ impl Step<'_> {
         self.use_open(&file, asked.open);
         if self.is_replay(&file, asked.open, asked.sequence) {
             return Some(Ok(Outcome::Locked));
+        }
+        // A node below that rule level does not read the process from the log.
+        let linux_process = asked.linux_process.filter(|_| self.state.rule_level() >= LOCKING_PROCESSES_SINCE);
+        let asked = &Lock { linux_process, ..asked.clone() };
+        if linux_process.is_some() {
+            self.keep_for_locks(&file, asked);
         }
         self.drop_unknown_locks(&file, asked);
         let answer = self.attempt_lock(&file, asked, false);
@@ -107,13 +114,13 @@ impl Step<'_> {
 
     /// Locks all of it, or nothing: what one range meets, those before it included, takes these back (MS-SMB2 3.3.5.14.2).
     fn add_locks(&mut self, file: &FileKey, asked: &Lock) -> Result<(), Rejection> {
-        let (owner, most) = (LockOwner::Open(asked.open), LockLimits::at(self.state.rule_level()).compared);
+        let most = LockLimits::at(self.state.rule_level()).compared;
         if self.state.file(file).and_then(File::locks).is_some_and(|locks| locks.exceeds_comparisons(&asked.locks, most)) {
             return Err(Rejection::LimitReached(Limit::RangesPerRequest));
         }
         let mut added = Vec::with_capacity(asked.locks.len());
         for lock in &asked.locks {
-            if let Err(rejection) = self.add_lock(file, owner, *lock, &mut added) {
+            if let Err(rejection) = self.add_lock(file, asked, *lock, &mut added) {
                 for number in added {
                     self.state.edit_file(file).remove_lock(number);
                 }
@@ -123,7 +130,8 @@ impl Step<'_> {
         Ok(())
     }
 
-    fn add_lock(&mut self, file: &FileKey, owner: LockOwner, lock: RangeLock, added: &mut Vec<u64>) -> Result<(), Rejection> {
+    fn add_lock(&mut self, file: &FileKey, asked: &Lock, lock: RangeLock, added: &mut Vec<u64>) -> Result<(), Rejection> {
+        let owner = LockOwner::Open(asked.open);
         if !lock.range.is_valid() {
             return Err(Rejection::InvalidLockRange);
         }
@@ -142,7 +150,7 @@ impl Step<'_> {
         }
         let number = self.state.meta().tickets + 1;
         self.state.meta_mut().tickets = number;
-        self.state.edit_file(file).add_lock(LockRecord { number, owner, lock });
+        self.state.edit_file(file).add_lock(LockRecord { number, owner, lock, linux_process: asked.linux_process });
         added.push(number);
         Ok(())
     }

@@ -121,7 +121,7 @@ impl Step<'_> {
             self.replace_locks(file, from.client, owner, lock.range, None)?;
             let number = self.state.meta().tickets + 1;
             self.state.meta_mut().tickets = number;
-            self.state.edit_file(file).add_lock(LockRecord { number, owner, lock });
+            self.state.edit_file(file).add_lock(LockRecord { number, owner, lock, linux_process: None });
             self.state.remove_locks(file, &[passed]);
         }
         // The new owner's own waiting locks are no longer refused.

@@ -163,7 +163,7 @@ impl Step<'_> {
         for lock in new {
             let number = self.state.meta().tickets + 1;
             self.state.meta_mut().tickets = number;
-            self.state.edit_file(file).add_lock(LockRecord { number, owner, lock });
+            self.state.edit_file(file).add_lock(LockRecord { number, owner, lock, linux_process: None });
         }
         if !gone.is_empty() {
             self.state.remove_locks(file, &gone);

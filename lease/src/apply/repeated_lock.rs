@@ -9,33 +9,52 @@ use std::collections::BTreeSet;
 use super::Step;
 use crate::id::{FileKey, OpenId, SessionId};
 use crate::range::{ByteRange, Lock, LockOwner, RangeLock};
-use crate::state::{File, Handle, Keyed, LockRecord, OpenRecord, State, Waiting};
+use crate::state::{File, Handle, Keyed, LockRecord, Locks, OpenRecord, State, Waiting};
 
 impl File {
     /// True if a request through this open proves that its client does not know the `held` lock.
-    fn is_unknown_lock(&self, through: &OpenRecord, asked: RangeLock, held: &LockRecord) -> bool {
+    /// The request is for the range `asked`, and comes from `process`.
+    fn is_unknown_lock(&self, through: &OpenRecord, process: Option<u32>, asked: RangeLock, held: &LockRecord) -> bool {
         let LockOwner::Open(holder) = held.owner else { return false };
         let in_doubt = |open| self.handle(open).and_then(|handle| handle.locks_in_doubt);
         if in_doubt(holder).is_none_or(|last| held.number > last) {
             return false;
         }
+        let is_same_process = held.linux_process.is_none() || held.linux_process == process;
         if holder == through.id {
-            return asked == held.lock;
+            // Processes that open one file share an open, and each can have the same shared lock.
+            return asked == held.lock && (asked.exclusive || is_same_process);
         }
         // A request through an open from before the failover may be a repeat, so it proves nothing.
         let is_new = self.handle(through.id).is_some_and(|handle| handle.is_of_linux() && handle.locks_in_doubt.is_none());
+        if through.key().is_none() {
+            // Without a lease Linux opens the file anew, and sends the locks of the old open again.
+            return is_new && asked == held.lock && is_same_process && self.may_stand_for(through.id, holder);
+        }
         // Linux has one list of locks for each lease.
-        let has_same_lease = through.key().is_some() && self.open(holder).is_some_and(|open| open.hold() == through.hold());
+        let has_same_lease = self.open(holder).is_some_and(|open| open.hold() == through.hold());
         is_new && has_same_lease && (asked.exclusive || held.lock.exclusive)
     }
 
     /// True if Linux may take the locks of a stranded open for those of a `newer` one. If a
     /// failover interrupts a reconnect, Linux repeats it as a new open, and does not send its locks
-    /// again.
+    /// again. Without a lease it always makes a new open.
     pub(super) fn may_stand_for(&self, newer: OpenId, stranded: OpenId) -> bool {
         let Some((new, old)) = self.open(newer).zip(self.open(stranded)) else { return false };
         let is_of_linux = self.stranded(stranded).is_some() && self.handle(stranded).is_some_and(Handle::is_of_linux);
-        is_of_linux && stranded < newer && new.key().is_some() && new.hold() == old.hold()
+        if !is_of_linux || newer <= stranded {
+            return false;
+        }
+        if new.key().is_some() {
+            return new.hold() == old.hold();
+        }
+        old.key().is_none() && new.client == old.client && self.has_lock_with_process(stranded)
+    }
+
+    /// True if the open has a lock whose process the table knows, which needs rule level 28.
+    fn has_lock_with_process(&self, open: OpenId) -> bool {
+        let mut locks = self.locks().into_iter().flat_map(Locks::iter);
+        locks.any(|held| held.owner == LockOwner::Open(open) && held.linux_process.is_some())
     }
 
     /// This open, and the stranded ones whose locks Linux may take for its own.
@@ -97,9 +116,9 @@ impl Step<'_> {
         }
         let mut unknown = BTreeSet::new();
         for lock in asked.locks.iter().filter(|lock| lock.range.is_valid()) {
-            let held = locks.overlapping(lock.range).filter(|held| record.is_unknown_lock(through, *lock, held));
-            // Several processes can have the same shared lock through one open, and a repeat stands
-            // for one of them.
+            let held =
+                locks.overlapping(lock.range).filter(|held| record.is_unknown_lock(through, asked.linux_process, *lock, held));
+            // An open can have the same shared lock several times, and a repeat stands for one.
             let (repeated, others): (Vec<&LockRecord>, Vec<&LockRecord>) =
                 held.partition(|held| held.owner == LockOwner::Open(asked.open));
             unknown.extend(repeated.last().into_iter().chain(&others).map(|held| held.number));

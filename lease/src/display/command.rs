@@ -190,7 +190,7 @@ impl Display for Operation {
 
 impl Display for Lock {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
-        let Lock { session, open, locks, wait, sequence: _, allocation: _ } = self;
+        let Lock { session, open, locks, wait, sequence: _, allocation: _, linux_process: _ } = self;
         f.write_str("lock ")?;
         each(locks, f)?;
         write!(f, " through {open} in {session}{}", if *wait { ", and wait" } else { "" })

@@ -17,6 +17,8 @@ pub(crate) struct LockRecord {
     pub(crate) number: u64,
     pub(crate) owner: LockOwner,
     pub(crate) lock: RangeLock,
+    /// See [`Lock::linux_process`](crate::Lock::linux_process).
+    pub(crate) linux_process: Option<u32>,
 }
 
 /// The last sequence of each bucket that locked or unlocked something (MS-SMB2 3.3.1.10, Open.LockSequenceArray).
@@ -116,7 +118,7 @@ impl Locks {
 
     /// Adds a lock; false if its number is taken.
     pub(crate) fn add(&mut self, lock: LockRecord) -> bool {
-        let LockRecord { number, owner, lock: RangeLock { range, exclusive: _ } } = lock;
+        let LockRecord { number, owner, lock: RangeLock { range, exclusive: _ }, linux_process: _ } = lock;
         if self.records.contains_key(&number) {
             return false;
         }

@@ -60,6 +60,7 @@ fn story() -> World {
         wait: false,
         sequence: LockSequence::new(2, 7),
         allocation: 4096,
+        linux_process: None,
     };
     world.outcome(1, Command::Lock(own.clone())).unwrap();
     world.ask(2, Command::Lock(Lock { session: two, open: OpenId::new(4), locks: vec![lock(12, true)], wait: true, ..own }));

@@ -53,7 +53,7 @@ fn so_many_locks_are_one_clients() {
     let lock = |session, open, first: usize, count: usize| {
         let lock = |number: usize| RangeLock { range: ByteRange::new(number as u64, 1), exclusive: false };
         let locks = (first..first + count).map(lock).collect();
-        Command::Lock(Lock { session, open, locks, wait: false, sequence: None, allocation: 0 })
+        Command::Lock(Lock { session, open, locks, wait: false, sequence: None, allocation: 0, linux_process: None })
     };
     let requests = LOCKS_PER_CLIENT_MAX / RANGES_PER_REQUEST_MAX;
     let mut last = None;

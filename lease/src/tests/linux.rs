@@ -71,7 +71,7 @@ fn only_among_posix_opens_are_locks_advisory_and_open_files_replaced() {
         let (holder, session, range) = (world.session(1, 1, 1), world.session(1, 2, 2), ByteRange::new(0, 8));
         let held = opened(&mut world, Open { options: of_holder, ..open(holder) });
         let locks = vec![RangeLock { range, exclusive: true }];
-        let lock = Lock { session: holder, open: held, locks, wait: false, sequence: None, allocation: 8 };
+        let lock = Lock { session: holder, open: held, locks, wait: false, sequence: None, allocation: 8, linux_process: None };
         world.outcome(1, Command::Lock(lock)).expect("nobody else has a lock");
         let replace = Operation::Rename { name: "new".into(), parent: None, replaces: Some(file(1).file) };
         let write = Operation::Write { range: Some(range) };

@@ -45,7 +45,7 @@ fn what_overlaps_is_found_whatever_its_size() {
             refused += u32::from(conflict);
             forbidden += u32::from(locked);
             if !conflict {
-                let record = LockRecord { number, owner, lock };
+                let record = LockRecord { number, owner, lock, linux_process: None };
                 assert!(locks.add(record) && !locks.clone().add(record));
                 list.push(record);
             }
@@ -65,6 +65,7 @@ fn what_overlaps_is_found_whatever_its_size() {
 fn conflicting_locks_are_found() {
     let lock = |number, open, exclusive| LockRecord {
         number,
+        linux_process: None,
         owner: LockOwner::Open(OpenId::new(open)),
         lock: RangeLock { range: ByteRange::new(5, 10), exclusive },
     };
@@ -84,7 +85,12 @@ fn conflicting_locks_are_found() {
 #[test]
 fn an_owner_of_nfs_has_nothing_twice() {
     let owner = LockOwner::Nfs(NfsOwner { client: NfsClient::from_u128(1), owner: NfsOwnerId::from_u128(2) });
-    let lock = |number| LockRecord { number, owner, lock: RangeLock { range: ByteRange::new(5, 10), exclusive: false } };
+    let lock = |number| LockRecord {
+        number,
+        owner,
+        lock: RangeLock { range: ByteRange::new(5, 10), exclusive: false },
+        linux_process: None,
+    };
     let mut locks = Locks::default();
     assert!(locks.add(lock(3)));
     assert_eq!(locks.conflict(), None);
@@ -112,7 +118,8 @@ fn nothing_is_kept_of_locks_that_are_gone() {
     let session = world.session(1, 1, 1);
     let open = opened(&mut world, session);
     let range = ByteRange::new(5, 10);
-    let lock = |locks| Command::Lock(Lock { session, open, locks, wait: false, sequence: None, allocation: 20 });
+    let lock =
+        |locks| Command::Lock(Lock { session, open, locks, wait: false, sequence: None, allocation: 20, linux_process: None });
     world.outcome(1, lock(vec![RangeLock { range, exclusive: true }])).unwrap();
     assert!(world.state.file(&super::world::file(1)).unwrap().locks().is_some());
     world.outcome(1, Command::Unlock(Unlock { session, open, ranges: vec![range], sequence: None })).unwrap();
@@ -128,7 +135,7 @@ fn so_many_wait_for_locks() {
     let range = ByteRange::new(5, 10);
     let lock = |open| {
         let locks = vec![RangeLock { range, exclusive: true }];
-        Command::Lock(Lock { session, open, locks, wait: true, sequence: None, allocation: 0 })
+        Command::Lock(Lock { session, open, locks, wait: true, sequence: None, allocation: 0, linux_process: None })
     };
     world.outcome(1, lock(holder)).unwrap();
     for _ in 0..PARKED_OPENS_PER_FILE_MAX {
@@ -157,7 +164,7 @@ fn locks_have_limits() {
     };
     let ask = |world: &mut World, open: OpenId, numbers: std::ops::Range<usize>| {
         let locks = numbers.map(|number| lock(open, number)).collect();
-        let lock = Lock { session, open, locks, wait: false, sequence: None, allocation: 0 };
+        let lock = Lock { session, open, locks, wait: false, sequence: None, allocation: 0, linux_process: None };
         world.unchecked(1, Command::Lock(lock))
     };
     let (last, full) = opens.split_last().unwrap();

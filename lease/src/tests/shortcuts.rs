@@ -39,7 +39,12 @@ fn a_durable_open_closes_quietly_unless_something_else_depends_on_it() {
     assert_eq!([is_quiet(&world, false), is_quiet(&world, true)], [true, false], "a write breaks the folder's lease at the close");
 
     let locks = vec![RangeLock { range: ByteRange::new(0, 1), exclusive: true }];
-    world.outcome(1, Command::Lock(Lock { session: own, open, locks, wait: false, sequence: None, allocation: 0 })).unwrap();
+    world
+        .outcome(
+            1,
+            Command::Lock(Lock { session: own, open, locks, wait: false, sequence: None, allocation: 0, linux_process: None }),
+        )
+        .unwrap();
     assert!(!is_quiet(&world, false));
 }
 

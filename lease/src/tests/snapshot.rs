@@ -25,7 +25,8 @@ fn locks(world: &mut World, one: SessionId, two: SessionId) {
     for (server, session, open) in &mut opens {
         let lock = RangeLock { range: ByteRange::new(5, 10), exclusive: true };
         let sequence = LockSequence::new(1, 3);
-        let lock = Lock { session: *session, open: *open, locks: vec![lock], wait: true, sequence, allocation: 8 };
+        let lock =
+            Lock { session: *session, open: *open, locks: vec![lock], wait: true, sequence, allocation: 8, linux_process: None };
         world.ask(*server, Command::Lock(lock));
     }
     assert_eq!(world.state.counts().locks, 1, "one is held");

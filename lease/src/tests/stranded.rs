@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::intents::answers;
 use super::snapshot::records;
 use super::world::{World, client, file, leased, open};
-use crate::levels::{LINUX_OUTLASTS_RESETS_SINCE, STRANDED_OPENS_SINCE};
+use crate::levels::{LINUX_OUTLASTS_RESETS_SINCE, LOCKING_PROCESSES_SINCE, STRANDED_OPENS_SINCE};
 use crate::limits::{LOST_OPENS_KEPT, RECONNECT_AWAITED};
 use crate::state::StrandedStage;
 use crate::{
@@ -130,7 +130,7 @@ fn durable_open(session: SessionId, key: u128, caching: Caching) -> Open {
 
 fn lock(session: SessionId, open: OpenId) -> Command {
     let locks = vec![RangeLock { range: RANGE, exclusive: true }];
-    Command::Lock(Lock { session, open, locks, wait: false, sequence: None, allocation: 8 })
+    Command::Lock(Lock { session, open, locks, wait: false, sequence: None, allocation: 8, linux_process: None })
 }
 
 #[test]
@@ -383,11 +383,71 @@ fn a_repeated_shared_lock_needs_one_unlock() {
     for _ in 0..2 {
         linux.fail_over();
         let locks = vec![RangeLock { range: RANGE, exclusive: false }];
-        let shared = Lock { session: linux.session, open: linux.open, locks, wait: false, sequence: None, allocation: 8 };
+        let shared = Lock {
+            session: linux.session,
+            open: linux.open,
+            locks,
+            wait: false,
+            sequence: None,
+            allocation: 8,
+            linux_process: None,
+        };
         assert_eq!(linux.through_old_handle(Command::Lock(shared)), Ok(Outcome::Locked));
     }
     assert_eq!(linux.unlock(), Ok(Outcome::Unlocked));
     assert!(!linux.world.state.file(&file(1)).unwrap().has_locks_of(linux.open));
+}
+
+fn lock_by(process: u32, session: SessionId, open: OpenId, exclusive: bool) -> Command {
+    let locks = vec![RangeLock { range: RANGE, exclusive }];
+    Command::Lock(Lock { session, open, locks, wait: false, sequence: None, allocation: 8, linux_process: Some(process) })
+}
+
+#[test]
+fn a_shared_lock_of_another_process_is_no_repeat() {
+    for (second_process, stays_locked) in [(7, false), (8, true)] {
+        let mut linux = Linux::under(LOCKING_PROCESSES_SINCE, Caching::None);
+        for process in [7, second_process] {
+            linux.fail_over();
+            assert_eq!(linux.through_old_handle(lock_by(process, linux.session, linux.open, false)), Ok(Outcome::Locked));
+        }
+        assert_eq!(linux.unlock(), Ok(Outcome::Unlocked));
+        assert_eq!(linux.world.state.file(&file(1)).unwrap().has_locks_of(linux.open), stays_locked);
+    }
+}
+
+#[test]
+fn a_lock_without_a_lease_outlasts_a_failover_and_a_new_open() {
+    let of_file = |session| Open { file: file(2), ..open(session) };
+    // Linux sends the lock again from whichever process makes it open the file anew.
+    for (exclusive, reopening_process) in [(true, 7), (false, 7), (true, 8)] {
+        let mut linux = Linux::under(LOCKING_PROCESSES_SINCE, Caching::None);
+        let old = linux.world.open_id(1, of_file(linux.session));
+        linux.world.outcome(1, lock_by(7, linux.session, old, exclusive)).unwrap();
+        linux.fail_over();
+        let session = linux.world.session(1, 2, 99);
+        let rival = linux.world.open_id(1, of_file(session));
+        linux.wait(Duration::from_secs(200), Duration::from_millis(500));
+        assert_eq!(linux.world.outcome(1, lock(session, rival)), Err(Rejection::LockNotGranted));
+
+        let new = linux.world.open_id(2, of_file(linux.session));
+        let relocked = linux.world.outcome(2, lock_by(reopening_process, linux.session, new, exclusive));
+        assert_eq!(relocked.is_ok(), reopening_process == 7);
+        assert_eq!(linux.world.outcome(1, lock(session, rival)), Err(Rejection::LockNotGranted));
+
+        let unlock = Unlock { session: linux.session, open: new, ranges: vec![RANGE], sequence: None };
+        assert_eq!(linux.world.outcome(2, Command::Unlock(unlock)), Ok(Outcome::Unlocked));
+        assert_eq!(linux.world.outcome(1, lock(session, rival)), Ok(Outcome::Locked));
+    }
+}
+
+#[test]
+fn the_process_of_a_lock_needs_its_rule_level() {
+    let mut linux = Linux::under(LOCKING_PROCESSES_SINCE - 1, Caching::None);
+    let old = linux.world.open_id(1, Open { file: file(2), ..open(linux.session) });
+    linux.world.outcome(1, lock_by(7, linux.session, old, true)).unwrap();
+    linux.fail_over();
+    assert!(linux.world.state.file(&file(2)).is_none());
 }
 
 #[test]

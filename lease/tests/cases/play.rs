@@ -134,6 +134,7 @@ impl Player {
                 wait: false,
                 sequence: None,
                 allocation: ALLOCATION,
+                linux_process: None,
             }),
             ("rename-parent", []) => Command::Operate {
                 session,

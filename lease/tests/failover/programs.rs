@@ -145,6 +145,7 @@ impl World {
             wait: false,
             sequence: None,
             allocation: 1000,
+            linux_process: None,
         })
     }
 

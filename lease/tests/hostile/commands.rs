@@ -156,6 +156,7 @@ pub(super) fn through_open((session, open): (SessionId, OpenId), dice: &mut Dice
             wait: dice.flip(),
             sequence: sequence(dice),
             allocation: number(dice),
+            linux_process: None,
         }),
         22..25 => Command::Unlock(Unlock { session, open, ranges: some(dice, range), sequence: sequence(dice) }),
         25..29 => {

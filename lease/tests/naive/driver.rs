@@ -345,7 +345,7 @@ impl Driver {
         let (wait, sequence) = (self.rng.percent(40), self.lock_sequence());
         let allocation = self.rng.pick(&[0, 2, 100, 100]).expect("there are some");
         let server = server_of(model, handle.session);
-        self.entry(server, Command::Lock(Lock { session, open, locks, wait, sequence, allocation }))
+        self.entry(server, Command::Lock(Lock { session, open, locks, wait, sequence, allocation, linux_process: None }))
     }
 
     /// Mostly what is locked.

@@ -128,7 +128,7 @@ fn lock() -> BoxedStrategy<Command> {
     prop_oneof![
         1 => (session(), locks(), any::<bool>(), sequence(), allocation()).prop_map(
             |((session, open), locks, wait, sequence, allocation)| {
-                Command::Lock(Lock { session, open, locks, wait, sequence, allocation })
+                Command::Lock(Lock { session, open, locks, wait, sequence, allocation, linux_process: None })
             }
         ),
         1 => (session(), ranges, sequence())

@@ -333,7 +333,10 @@ impl Player {
                 let locks = ranges.iter().map(lock).collect();
                 let sequence = seq.map(|seq| seq.0);
                 let about = format!("lock {name}");
-                (Command::Lock(Lock { session, open, locks, wait: *wait, sequence, allocation: *alloc }), about)
+                (
+                    Command::Lock(Lock { session, open, locks, wait: *wait, sequence, allocation: *alloc, linux_process: None }),
+                    about,
+                )
             }
             Verb::Unlock { seq, ranges, .. } => {
                 let ranges = ranges.iter().map(|span| span.0).collect();

@@ -16,7 +16,7 @@ async fn seat(server: &Server, number: u64) -> (SessionId, OpenId) {
 /// Ten bytes from the hundredth on, for one owner alone.
 fn lock((session, open): (SessionId, OpenId), wait: bool) -> Lock {
     let lock = RangeLock { range: ByteRange::new(100, 10), exclusive: true };
-    Lock { session, open, locks: vec![lock], wait, sequence: None, allocation: 0 }
+    Lock { session, open, locks: vec![lock], wait, sequence: None, allocation: 0, linux_process: None }
 }
 
 fn unlock((session, open): (SessionId, OpenId)) -> Unlock {

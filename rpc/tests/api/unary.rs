@@ -208,7 +208,8 @@ async fn the_rest(script: &mut Script, sessions: &[u64], open: u64) {
     let (mut node, header) = script.next();
     let range = Some(pb::ByteRange { offset: 0, length: 10 });
     let lock = pb::RangeLock { range, exclusive: true };
-    let locks = pb::Lock { session: sessions[0], open, locks: vec![lock], wait: true, sequence: None, allocation: 0 };
+    let locks =
+        pb::Lock { session: sessions[0], open, locks: vec![lock], wait: true, sequence: None, allocation: 0, linux_process: None };
     let request = pb::LockRequest { header, command: Some(locks.clone()), return_when_parked: true };
     result!(node.lock(request).await, lock_response, Locked);
     let (mut node, header) = script.next();

@@ -16,9 +16,10 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     let open = context.open(request.file_id)?;
     let asked = Asked::read(&request.locks)?;
     let sequence = sequence(context, &open, &request);
+    let linux_process = context.header.target.process_id().filter(|_| context.is_linux());
     let caller = &mut context.caller()?;
     match asked {
-        Asked::Locks { locks, wait } => open.lock(caller, locks, wait, sequence).await.map_err(status)?,
+        Asked::Locks { locks, wait } => open.lock(caller, locks, wait, sequence, linux_process).await.map_err(status)?,
         Asked::Unlocks { ranges, whole } => {
             // A request that ends in an error is not one that was carried out.
             open.unlock(caller, ranges, sequence.filter(|_| whole)).await.map_err(status)?;

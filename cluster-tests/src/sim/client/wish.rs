@@ -128,7 +128,8 @@ impl Client {
 
     fn lock(&mut self, link: &Link, session: SessionId, open: OpenId) {
         let locks = vec![RangeLock { range: RANGE, exclusive: self.dice.chance(0.6) }];
-        let lock = Lock { session, open, locks, wait: self.dice.chance(0.5), sequence: None, allocation: 4096 };
+        let lock =
+            Lock { session, open, locks, wait: self.dice.chance(0.5), sequence: None, allocation: 4096, linux_process: None };
         self.ask_and_wait(link, About::Data(open), Command::Lock(lock));
     }
 

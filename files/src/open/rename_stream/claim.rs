@@ -56,7 +56,15 @@ impl Open {
         self.ask(caller, &Operation::Write { range: None }).await?;
         self.has_locked.store(true, Ordering::Relaxed);
         let locks = vec![RangeLock { range: ByteRange::new(0, u64::MAX), exclusive: true }];
-        let lock = Lock { session: caller.session, open: self.id, locks, wait: false, sequence: None, allocation: u64::MAX };
+        let lock = Lock {
+            session: caller.session,
+            open: self.id,
+            locks,
+            wait: false,
+            sequence: None,
+            allocation: u64::MAX,
+            linux_process: None,
+        };
         match caller.answer_to(caller.service.table.begin_lock(&lock)).await {
             Err(Error::Rejected(Rejection::LockNotGranted)) => Err(IN_USE),
             // A client that has opened the stream since may have a write under way, which the lock no longer stops.

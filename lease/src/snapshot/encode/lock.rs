@@ -9,22 +9,22 @@ use crate::snapshot::wire;
 use crate::state::{LockRecord, Replays};
 
 pub(super) fn encode(part: &LockRecord) -> wire::Lock {
-    let LockRecord { number: _, owner, lock } = *part;
+    let LockRecord { number: _, owner, lock, linux_process } = *part;
     let (open, nfs) = match owner {
         LockOwner::Open(open) => (open.get(), None),
         LockOwner::Nfs(owner) => (0, Some(owner_of(owner))),
     };
-    wire::Lock { version: wire::VERSION, open, range: Some(lock_of(lock)), nfs }
+    wire::Lock { version: wire::VERSION, open, range: Some(lock_of(lock)), nfs, linux_process }
 }
 
 /// The lock with this number.
 pub(in crate::snapshot) fn decode(number: u64, message: &wire::Lock) -> Option<LockRecord> {
-    let wire::Lock { version: _, open, range, nfs } = *message;
+    let wire::Lock { version: _, open, range, nfs, linux_process } = *message;
     let owner = match nfs {
         None => LockOwner::Open(OpenId::new(open)),
         Some(owner) => LockOwner::Nfs(owner_from(owner)?),
     };
-    Some(LockRecord { number, owner, lock: lock_from(range?) })
+    Some(LockRecord { number, owner, lock: lock_from(range?), linux_process })
 }
 
 pub(super) fn owner_of(NfsOwner { client, owner }: NfsOwner) -> wire::NfsOwner {
@@ -62,7 +62,7 @@ pub(super) fn lock_from(message: wire::Range) -> RangeLock {
 }
 
 pub(super) fn parked(part: &Lock) -> wire::ParkedLock {
-    let Lock { session: _, open, locks, wait, sequence, allocation } = part;
+    let Lock { session: _, open, locks, wait, sequence, allocation, linux_process } = part;
     wire::ParkedLock {
         open: open.get(),
         locks: locks.iter().map(|lock| lock_of(*lock)).collect(),
@@ -70,11 +70,12 @@ pub(super) fn parked(part: &Lock) -> wire::ParkedLock {
         bucket: sequence.map_or(0, |sequence| u32::from(sequence.bucket())),
         number: sequence.map_or(0, |sequence| u32::from(sequence.number())),
         allocation: *allocation,
+        linux_process: *linux_process,
     }
 }
 
 pub(super) fn parked_from(session: SessionId, message: wire::ParkedLock) -> Lock {
-    let wire::ParkedLock { open, locks, wait, bucket, number, allocation } = message;
+    let wire::ParkedLock { open, locks, wait, bucket, number, allocation, linux_process } = message;
     Lock {
         session,
         open: OpenId::new(open),
@@ -82,5 +83,6 @@ pub(super) fn parked_from(session: SessionId, message: wire::ParkedLock) -> Lock
         wait,
         sequence: LockSequence::new(bucket, number),
         allocation,
+        linux_process,
     }
 }

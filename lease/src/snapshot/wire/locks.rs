@@ -27,6 +27,8 @@ pub(in crate::snapshot) struct Lock {
     /// The owner, if it is one of NFS.
     #[prost(message, optional, tag = "4")]
     pub(in crate::snapshot) nfs: Option<NfsOwner>,
+    #[prost(uint32, optional, tag = "5")]
+    pub(in crate::snapshot) linux_process: Option<u32>,
 }
 
 /// A lock owner of NFS.

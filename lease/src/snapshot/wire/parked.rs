@@ -154,6 +154,8 @@ pub(in crate::snapshot) struct ParkedLock {
     pub(in crate::snapshot) number: u32,
     #[prost(uint64, tag = "6")]
     pub(in crate::snapshot) allocation: u64,
+    #[prost(uint32, optional, tag = "7")]
+    pub(in crate::snapshot) linux_process: Option<u32>,
 }
 
 /// A lock of NFS that waits.

@@ -105,7 +105,8 @@ impl Play {
         let (session, server) = self.place(open);
         let wait = wait && locks.len() == 1;
         if self.lives(server) && !locks.is_empty() {
-            let command = Command::Lock(Lock { session, open, locks: locks.to_vec(), wait, sequence: None, allocation });
+            let command =
+                Command::Lock(Lock { session, open, locks: locks.to_vec(), wait, sequence: None, allocation, linux_process: None });
             self.request(server, command, About::Lock { open, locks: locks.to_vec(), wait });
         }
     }

@@ -42,6 +42,9 @@ pub struct LockRecord {
     /// The allocation size, bytes.
     #[prost(uint64, tag = "7")]
     pub allocation: u64,
+    /// The process on a Linux client that asks for the lock.
+    #[prost(uint32, optional, tag = "8")]
+    pub linux_process: Option<u32>,
 }
 
 impl From<ByteRange> for RangeRecord {
@@ -69,10 +72,19 @@ fn sequence(bucket: u32, number: u32) -> Result<Option<LockSequence>, CodecError
 
 impl From<&Lock> for LockRecord {
     fn from(lock: &Lock) -> LockRecord {
-        let Lock { session, open, locks, wait, sequence, allocation } = lock;
+        let Lock { session, open, locks, wait, sequence, allocation, linux_process } = lock;
         let (bucket, number) = numbers(*sequence);
         let ranges = locks.iter().map(|lock| RangeRecord { exclusive: lock.exclusive, ..lock.range.into() }).collect();
-        LockRecord { session: session.get(), open: open.get(), ranges, wait: *wait, bucket, number, allocation: *allocation }
+        LockRecord {
+            session: session.get(),
+            open: open.get(),
+            ranges,
+            wait: *wait,
+            bucket,
+            number,
+            allocation: *allocation,
+            linux_process: *linux_process,
+        }
     }
 }
 
@@ -80,10 +92,10 @@ impl TryFrom<LockRecord> for Lock {
     type Error = CodecError;
 
     fn try_from(record: LockRecord) -> Result<Lock, CodecError> {
-        let LockRecord { session, open, ranges, wait, bucket, number, allocation } = record;
+        let LockRecord { session, open, ranges, wait, bucket, number, allocation, linux_process } = record;
         let locks = ranges.into_iter().map(|record| RangeLock { range: record.into(), exclusive: record.exclusive }).collect();
         let sequence = sequence(bucket, number)?;
-        Ok(Lock { session: SessionId::new(session), open: OpenId::new(open), locks, wait, sequence, allocation })
+        Ok(Lock { session: SessionId::new(session), open: OpenId::new(open), locks, wait, sequence, allocation, linux_process })
     }
 }
 
@@ -92,7 +104,16 @@ impl From<&Unlock> for LockRecord {
         let Unlock { session, open, ranges, sequence } = unlock;
         let (bucket, number) = numbers(*sequence);
         let ranges = ranges.iter().copied().map(RangeRecord::from).collect();
-        LockRecord { session: session.get(), open: open.get(), ranges, wait: false, bucket, number, allocation: 0 }
+        LockRecord {
+            session: session.get(),
+            open: open.get(),
+            ranges,
+            wait: false,
+            bucket,
+            number,
+            allocation: 0,
+            linux_process: None,
+        }
     }
 }
 
@@ -100,7 +121,7 @@ impl TryFrom<LockRecord> for Unlock {
     type Error = CodecError;
 
     fn try_from(record: LockRecord) -> Result<Unlock, CodecError> {
-        let LockRecord { session, open, ranges, wait: _, bucket, number, allocation: _ } = record;
+        let LockRecord { session, open, ranges, wait: _, bucket, number, allocation: _, linux_process: _ } = record;
         let ranges = ranges.into_iter().map(ByteRange::from).collect();
         Ok(Unlock { session: SessionId::new(session), open: OpenId::new(open), ranges, sequence: sequence(bucket, number)? })
     }

@@ -59,6 +59,7 @@ fn lock() -> Lock {
         wait: true,
         sequence: LockSequence::new(64, 15),
         allocation: 4096,
+        linux_process: None,
     }
 }
 

@@ -50,7 +50,7 @@ fn check_count(field: &'static str, count: usize) -> Result<(), BadField> {
 
 /// LOCK that locks.
 pub(crate) fn lock_from(lock: &pb::Lock) -> Result<Lock, BadField> {
-    let pb::Lock { session, open, locks, wait, sequence, allocation } = lock;
+    let pb::Lock { session, open, locks, wait, sequence, allocation, linux_process } = lock;
     check_count("locks", locks.len())?;
     if *wait && locks.len() > 1 {
         return Err(BadField::new("wait", "is allowed only with a single range"));
@@ -66,12 +66,13 @@ pub(crate) fn lock_from(lock: &pb::Lock) -> Result<Lock, BadField> {
         wait: *wait,
         sequence: sequence_from(*sequence)?,
         allocation: *allocation,
+        linux_process: *linux_process,
     })
 }
 
 /// LOCK that locks, for the wire.
 pub fn lock_to(lock: &Lock) -> pb::Lock {
-    let Lock { session, open, locks, wait, sequence, allocation } = lock;
+    let Lock { session, open, locks, wait, sequence, allocation, linux_process } = lock;
     pb::Lock {
         session: session.get(),
         open: open.get(),
@@ -79,6 +80,7 @@ pub fn lock_to(lock: &Lock) -> pb::Lock {
         wait: *wait,
         sequence: sequence_to(*sequence),
         allocation: *allocation,
+        linux_process: *linux_process,
     }
 }
 

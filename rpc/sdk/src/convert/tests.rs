@@ -57,6 +57,7 @@ fn lock() -> Lock {
         wait: false,
         sequence: LockSequence::new(64, 15),
         allocation: 4096,
+        linux_process: None,
     }
 }
 

@@ -128,7 +128,7 @@ impl Command {
 pub enum Target {
     /// The header is a synchronous one (MS-SMB2 2.2.1.2).
     Sync {
-        /// Of no use to a server: it is sent back as it came.
+        /// The client's process, if it is Linux. It is sent back as it came.
         process_id: u32,
         /// The tree connect.
         tree_id: u32,
@@ -141,6 +141,14 @@ pub enum Target {
 }
 
 impl Target {
+    /// The client's process, if the header has room for one.
+    pub const fn process_id(self) -> Option<u32> {
+        match self {
+            Target::Sync { process_id, .. } => Some(process_id),
+            Target::Async { .. } => None,
+        }
+    }
+
     /// The tree connect, if the header names one.
     pub const fn tree_id(self) -> Option<u32> {
         match self {
