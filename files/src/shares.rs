@@ -26,6 +26,7 @@ mod users;
 mod verdict;
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -72,6 +73,8 @@ pub struct Shares {
     list: watch::Sender<Arc<List>>,
     /// The volumes of the shares that have left the list.
     removed: Mutex<BTreeSet<VolumeId>>,
+    /// See [`Shares::set_former_folders`].
+    former_folders: Mutex<BTreeSet<PathBuf>>,
     server_rules: watch::Sender<ServerRules>,
     source: OnceLock<Arc<dyn ShareSource>>,
     console: OnceLock<Arc<dyn Console>>,
@@ -146,6 +149,7 @@ impl Shares {
         let shares = Shares {
             list,
             removed,
+            former_folders: Mutex::default(),
             server_rules,
             source,
             console: OnceLock::new(),

@@ -1,11 +1,14 @@
 """No two shares reach one file by different paths, because each would have its own locks (docs/shares.md)."""
 
+import os
 from pathlib import Path
 
 from harness import mounts
-from harness.host import has, run, until
+from harness.host import equal, has, run, until
 from harness.kinds import administered
 from harness.machines import NODES
+from harness.raw import outcome
+from harness.raw_smb import MAY_WRITE, Smb
 from harness.runner import Checks
 
 REFUSAL = "overlap through a mount"
@@ -43,6 +46,36 @@ def second_mounts_of_gluster() -> None:
         cluster.do("share", "add", "beside", "--path", cluster.root / "two/beside", "--mkdir")
 
 
+def a_hard_link_in_two_shares() -> None:
+    with administered() as cluster:
+        tops = [cluster.open_share(name) for name in ("first", "second")]
+        first, second = Smb("alice", "first", cluster.host(1)), Smb("alice", "second", cluster.host(2))
+        first.put("ledger", b"one")
+        os.link(tops[0] / "ledger", tops[1] / "ledger")
+        with first.opened("ledger", MAY_WRITE) as held:
+            first.lock(held)
+            equal(outcome(second.put, "ledger"), "SHARING_VIOLATION")
+            with second.opened("ledger") as read:
+                equal(second.read(read), b"one")
+                equal(outcome(second.lock, read), "LOCK_NOT_GRANTED")
+            # The look from the second share has not taken the lock from the first.
+            with first.opened("ledger", MAY_WRITE) as rival:
+                equal(outcome(first.lock, rival), "LOCK_NOT_GRANTED")
+        until("the second share may write", lambda: outcome(second.put, "ledger", b"two") == "OK")
+        equal(first.get("ledger"), b"two")
+
+
+def streams_of_a_removed_share() -> None:
+    with administered() as cluster:
+        old = cluster.open_share("old")
+        Smb("alice", "old", cluster.host(1)).put("plan:tags", b"red")
+        cluster.do("share", "remove", "old", "--yes")
+        (old / "plan").rename(cluster.open_share("new") / "plan")
+        equal(Smb("alice", "new", cluster.host(2)).get("plan:tags"), b"red")
+
+
 def checks() -> Checks:
     yield "bind mounts", bind_mounts
+    yield "a hard link in two shares", a_hard_link_in_two_shares
+    yield "the streams of a removed share", streams_of_a_removed_share
     yield "second mounts of GlusterFS", second_mounts_of_gluster

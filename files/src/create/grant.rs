@@ -26,7 +26,7 @@ use crate::caller::{Caller, Purpose};
 use crate::error::{Error, Result};
 use crate::service::NamesMark;
 use crate::share::Share;
-use crate::terms::CreateOptions;
+use crate::terms::{AccessMask, CreateOptions};
 
 pub(super) enum Decision {
     /// The open needs no grant, and is complete.
@@ -62,6 +62,10 @@ pub(super) async fn grant(
     if target.made && target.handle.stream_name().is_none() && caller.service.deletes(&folder).await == Some(true) {
         // MS-FSA 2.1.5.1: a folder that is marked for deletion gets no new entry.
         return Err(Error::Rejected(Rejection::DeletePending));
+    }
+    let writes = wanted.overwrites() || wanted.desired.intersects(AccessMask::WRITE_DATA | AccessMask::APPEND_DATA);
+    if writes && target.handle.is_used_in_other_share() {
+        return Err(Error::Rejected(Rejection::SharingViolation));
     }
     if let Some(created) = look::open(caller, share, wanted, target).await? {
         return Ok(Decision::Unrecorded(created));

@@ -3,13 +3,13 @@
 use std::sync::atomic::Ordering;
 
 use lease::limits::RANGES_PER_REQUEST_MAX;
-use lease::{ByteRange, LOCK_BYTES, Lock, LockSequence, RangeLock, Unlock};
+use lease::{ByteRange, LOCK_BYTES, Lock, LockSequence, RangeLock, Rejection, Unlock};
 use tenure_boxed::boxed;
 
 use super::Open;
 use crate::budget::{Growth, ParkingBackoff};
 use crate::caller::Caller;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::terms::{AccessMask, Kind};
 
 impl Open {
@@ -27,6 +27,9 @@ impl Open {
         // A lock on a previous version has no writer to keep out.
         if self.is_version() {
             return Ok(());
+        }
+        if self.handle.is_used_in_other_share() {
+            return Err(Error::Rejected(Rejection::LockNotGranted));
         }
         let (file, id) = (self.key.clone(), self.id);
         let is_new = move |state: &lease::State| !sequence.is_some_and(|sequence| state.is_lock_replay(&file, id, sequence));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use lease::{
     ByteRange, ClientGuid, CreateGuid, FileKey, LOCK_BYTES, LastingOpen, LockOwner, NfsLock, NfsOwner, NfsUnlock, OpenId,
-    Operation, RangeLock, Reconnect, SessionId,
+    Operation, RangeLock, Reconnect, Rejection, SessionId,
 };
 use tenure_boxed::boxed;
 
@@ -98,6 +98,9 @@ impl Inode {
     /// Locks a range. With `wait`, it waits behind the locks and the earlier waiters of both protocols, until the caller cancels.
     #[boxed]
     pub async fn ask_for_lock(&self, caller: &mut Caller<'_>, (owner, lock): (NfsOwner, RangeLock), wait: bool) -> Result<()> {
+        if self.handle()?.is_used_in_other_share() {
+            return Err(Error::Rejected(Rejection::SharingViolation));
+        }
         // A lock inside an existing lock splits that lock, so the table may gain two records.
         let file = self.key();
         let adds = move |state: &lease::State| wait || state.adds_nfs_locks(&file, owner, lock.range, Some(lock.exclusive));

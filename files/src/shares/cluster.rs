@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use lease::{FileKey, Folder, Subject};
+use lease::{FileId, FileKey, Folder, State, Subject};
 use storage::{Cluster, ClusterLock, Term, Threads};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
+use super::Slot;
 use crate::service::{Lock, Service};
 
 /// The lease table, for the volumes of one node.
@@ -68,9 +69,30 @@ impl Cluster for NodeCluster {
 
     fn shares_of_generation(&self, generation: u64) -> storage::Result<Vec<PathBuf>> {
         let service = self.service().ok_or(storage::Error::Unavailable)?;
-        let slots = service.shares.iter().filter(|slot| slot.served_now().is_none_or(|share| share.volume.has_had(generation)));
-        Ok(slots.map(|slot| slot.config().path.clone()).collect())
+        let mut folders: Vec<PathBuf> = slots_of_generation(&service, generation).map(|slot| slot.config().path.clone()).collect();
+        // A former share's mount may hang, so it is left alone if a served share has the answer.
+        if !slots_of_generation(&service, generation).any(|slot| slot.served_now().is_some()) {
+            folders.extend(service.shares.former_folders.lock().iter().cloned());
+        }
+        Ok(folders)
     }
+
+    fn is_in_use(&self, generation: u64, file: FileId) -> storage::Result<bool> {
+        let service = self.service().ok_or(storage::Error::Unavailable)?;
+        let key_in = |slot: Arc<Slot>| FileKey { volume: slot.config().volume, file, stream: None };
+        let keys: Vec<FileKey> = slots_of_generation(&service, generation).map(key_in).collect();
+        if keys.is_empty() {
+            return Ok(false);
+        }
+        let is_in_use = move |state: &State| keys.iter().any(|key| !state.is_closed(key, |_| false));
+        let answer = wait_for(&self.runtime, async move { service.near.read_newest(is_in_use).await });
+        answer.flatten().ok_or(storage::Error::Unavailable)
+    }
+}
+
+/// The shares that have had this generation, and those that the node cannot look into.
+fn slots_of_generation(service: &Service, generation: u64) -> impl Iterator<Item = Arc<Slot>> {
+    service.shares.iter().filter(move |slot| slot.served_now().is_none_or(|share| share.volume.has_had(generation)))
 }
 
 impl ClusterLock for TableLock {

@@ -116,6 +116,12 @@ impl Shares {
         self.server_rules.send_replace(rules);
     }
 
+    /// Names the folders that shares have had. They keep the streams of the files that the host has
+    /// moved out of them.
+    pub fn set_former_folders(&self, folders: BTreeSet<PathBuf>) {
+        *self.former_folders.lock() = folders;
+    }
+
     /// Names the source of later changes. Only the first call counts.
     pub fn set_source(&self, source: Arc<dyn ShareSource>) {
         self.source.get_or_init(|| source);

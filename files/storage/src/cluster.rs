@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::path::PathBuf;
 
-use lease::{FileKey, Folder, Incarnation, Subject};
+use lease::{FileId, FileKey, Folder, Incarnation, Subject};
 
 use super::error::Result;
 
@@ -30,9 +30,15 @@ pub trait Cluster: Debug + Send + Sync {
         lease::RULE_LEVEL
     }
 
-    /// The folders of the shares that may [have had](crate::Volume::has_had) this generation.
+    /// The folders of the present and former shares that may [have had](crate::Volume::has_had)
+    /// this generation.
     fn shares_of_generation(&self, _generation: u64) -> Result<Vec<PathBuf>> {
         Ok(Vec::new())
+    }
+
+    /// True if clients have a file open or locked in a share that may have had this generation.
+    fn is_in_use(&self, _generation: u64, _file: FileId) -> Result<bool> {
+        Ok(false)
     }
 }
 

@@ -4,6 +4,9 @@
 
 mod reversal;
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
 use lease::Catalog;
 use rpc::proto::v1 as pb;
 
@@ -46,6 +49,12 @@ pub fn list(catalog: &Catalog) -> Vec<pb::PastChange> {
         }
     };
     newest_first(catalog).into_iter().map(of_entry).collect()
+}
+
+/// The folders of the shares that the last changes have removed or moved.
+pub fn former_folders(catalog: &Catalog) -> BTreeSet<PathBuf> {
+    let reversals = REVERSALS.into_iter().flat_map(|kind| Record::all(catalog, kind));
+    reversals.flat_map(|stored| reversal::former_folders(stored.text("records").unwrap_or_default())).collect()
 }
 
 fn number_of(entry: &Record) -> u64 {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use lease::{
-    Access, CreateGuid, Delegation, Disposition, FileId, FileKey, Folder, LeaseRequest, NfsCommand, Open, Rejection,
-    Share as ShareMode, Subject,
+    Access, Caching, CreateGuid, Delegation, Disposition, FileId, FileKey, Folder, LeaseRequest, NfsCommand, Open, OplockLevel,
+    Rejection, Share as ShareMode, Subject,
 };
 use storage::Kind;
 use tenure_sdk::{CallError, Opened, PendingRequest};
@@ -22,7 +22,12 @@ use crate::terms::{AccessMask, CreateDisposition, CreateOptions};
 /// The table's form of a request to open this file.
 pub(in crate::create) fn request(caller: &Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Open {
     let Target { handle, made, linked, rights, .. } = target;
-    let asked = asked(caller, share, wanted, handle.kind() == Kind::Directory);
+    let mut asked = asked(caller, share, wanted, handle.kind() == Kind::Directory);
+    if handle.is_used_in_other_share() {
+        // No write through the other share would break this caching.
+        asked.lease = asked.lease.map(|lease| LeaseRequest { state: Caching::None, ..lease });
+        asked.oplock = OplockLevel::None;
+    }
     let open = Open {
         file: handle.key(),
         name: handle.table_path(),
@@ -70,7 +75,8 @@ pub(in crate::create) async fn ask(caller: &mut Caller<'_>, share: &Share, wante
         let underway = caller.reserve_in_file(Growth::open(target.handle.key()), |_| true).await?;
         let open = request(caller, share, wanted, target);
         want_promises(&caller.service, wanted, target);
-        let pending = match wanted.posix.and_then(|posix| posix.lasting).zip(caller.waiter.wanted_delegation()) {
+        let delegation = caller.waiter.wanted_delegation().filter(|_| !target.handle.is_used_in_other_share());
+        let pending = match wanted.posix.and_then(|posix| posix.lasting).zip(delegation) {
             Some(((beside, _), delegation)) => Box::pin(ask_with_delegation(caller, open, beside, delegation)).await?,
             None => caller.service.table.begin_open(open),
         };

@@ -7,6 +7,7 @@
 //! | --- | --- | --- | --- |
 //! | the current one | its own | the same | stays |
 //! | an earlier one | any | restored | stays, for the first file that claims it |
+//! | another share's | its own | moved or linked | is new, once [that share's clients](super::other_share) have closed it |
 //! | otherwise | | a copy | is new, and it gets copies of the streams, also from another share |
 
 use std::os::fd::{AsFd, BorrowedFd};
@@ -27,7 +28,9 @@ use crate::mount;
 use crate::names::directory::OpenEntry;
 use crate::names::folder_lock::Guarded;
 use crate::names::hidden_folder;
-use crate::sys::{AtFlags, Statx, XattrFlags, fgetxattr, fsetxattr, fstatvfs, lgetxattr, readlinkat, symlinkat, unlinkat};
+use crate::sys::{
+    AtFlags, FileType, Statx, XattrFlags, fgetxattr, fsetxattr, fstatvfs, lgetxattr, readlinkat, symlinkat, unlinkat,
+};
 use crate::volume::Volume;
 
 /// 16 bytes of id, then inode and generation in 8 little-endian bytes each. A [`Bundle`] may follow.
@@ -237,6 +240,13 @@ impl Volume {
     ) -> Result<FileId> {
         generations.reload(self.hidden())?;
         let old = found.stored;
+        let origin = Origin { id: old.id, generation: old.generation };
+        let is_of_other_share = !self.has_had(old.generation);
+        let is_same_file = old.inode == inode && identity::file_type(facts) == FileType::RegularFile;
+        if is_of_other_share && is_same_file && self.is_in_use_at(&origin)? {
+            self.fetch_from_other_share(file, facts, &origin, origin.read_only_id())?;
+            return Ok(origin.read_only_id());
+        }
         let same = Stored { inode, generation: generations.current(), ..old };
         let new = if same == old {
             return Ok(old.id);
@@ -250,8 +260,8 @@ impl Volume {
         };
         match self.stream_directory(old.id)? {
             Some(streams) => self.copy_streams(&streams, new.id)?,
-            None if self.has_had(old.generation) => {}
-            None => self.fetch_from_other_share(file, facts, &Origin { id: old.id, generation: old.generation }, new.id)?,
+            None if is_of_other_share => self.fetch_from_other_share(file, facts, &origin, new.id)?,
+            None => {}
         }
         let stored = if found.bundle.is_some() {
             self.replace_id_of_bundled(file, facts, new)

@@ -1,5 +1,8 @@
-//! Fetches the streams and the long ACL of a file that the host has moved or copied from another
-//! share. They are in the hidden folder of that share, which the file's stored generation names.
+//! Takes over a file that the host has moved, linked or copied from another share. The file's
+//! stored generation names that share, whose hidden folder has its streams and its long ACL.
+//!
+//! Each share has its own locks and leases. So a file stays with the other share for as long as
+//! clients use it there, and is *read-only here* until then.
 
 use std::os::fd::{BorrowedFd, OwnedFd};
 
@@ -9,10 +12,14 @@ use rustix::io::Errno;
 use super::extra::Extra;
 use super::{identity, xattr};
 use crate::error::{Error, Result};
+use crate::handle::Handle;
 use crate::names::name::Name;
 use crate::names::{directory, entries, hidden_folder};
 use crate::sys::Statx;
 use crate::volume::{Volume, open_root};
+
+/// The second half of the id of a file that is read-only here. No file is born at that time.
+const STAMP_OF_READ_ONLY: i64 = i64::MIN;
 
 /// The id that another share has stored with a file.
 pub(super) struct Origin {
@@ -20,10 +27,29 @@ pub(super) struct Origin {
     pub(super) generation: u64,
 }
 
+impl Origin {
+    /// The file's id while it is read-only here.
+    pub(super) fn read_only_id(&self) -> FileId {
+        identity::id_of(identity::index_number(self.id), STAMP_OF_READ_ONLY)
+    }
+}
+
+impl Handle {
+    /// True if clients were using the file through another share when this one found it. No client
+    /// may write, lock or cache it through this handle.
+    pub fn is_used_in_other_share(&self) -> bool {
+        self.id.to_bytes()[8..] == STAMP_OF_READ_ONLY.to_le_bytes()
+    }
+}
+
 impl Volume {
     /// True if the share has stored ids under this generation.
     pub fn has_had(&self, generation: u64) -> bool {
         self.generations().is_some_and(|all| all.current() == generation || all.earlier().contains(&generation))
+    }
+
+    pub(super) fn is_in_use_at(&self, origin: &Origin) -> Result<bool> {
+        self.cluster().map_or(Ok(false), |cluster| cluster.is_in_use(origin.generation, origin.id))
     }
 
     /// Gives a file, under its `new` id, copies of what its former share keeps for it.

@@ -12,7 +12,7 @@ use pool::{Pool, PoolAddress, interface_for};
 use raft::Consistency;
 use rpc::Ready;
 use rpc::proto::v1 as pb;
-use tenure_catalog::{Accounts, Kind, Record, address_of, key, quoted, server_rules, share_spec};
+use tenure_catalog::{Accounts, Kind, Record, address_of, history, key, quoted, server_rules, share_spec};
 use tenure_common::catalog_files;
 use tenure_common::config::{Config, share_record};
 use tokio::time::{sleep, timeout};
@@ -167,6 +167,9 @@ impl CatalogNode {
         let domain = tokio::task::block_in_place(|| {
             if imported && let Err(error) = catalog_files::note_files_imported(&self.config.data) {
                 tracing::warn!(%error, "cannot note in the data folder that the node's files no longer count; tenure user may go on editing them");
+            }
+            if is_new(Kind::Share) {
+                front.shares.set_former_folders(history::former_folders(&catalog));
             }
             if [Kind::Domain, Kind::Computer, Kind::Idmap, Kind::DirectoryIds].into_iter().any(is_new) {
                 self.follow_domain(front, &catalog)
