@@ -18,6 +18,7 @@ mod new;
 mod nfs3;
 mod search;
 mod smb;
+mod special;
 mod versions;
 
 use std::sync::Arc;
@@ -34,6 +35,7 @@ pub use self::lasting::{Holdings, OpenRequest};
 use self::lookup_metadata::LookupMetadata;
 pub use self::nfs3::TRANSIENT_OPEN_IDLE;
 pub(crate) use self::search::Searches;
+pub(crate) use self::special::value_of_special;
 pub use self::versions::VersionId;
 pub(crate) use self::versions::VersionPaths;
 use self::versions::VersionPlace;

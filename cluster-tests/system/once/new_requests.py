@@ -208,6 +208,18 @@ def check_a_repeated_chmod_spares_a_later_one() -> None:
         equal((folder / "new").stat().st_mode & 0o777, 0o600)
 
 
+def check_a_repeated_chmod_of_a_pipe_spares_a_later_one() -> None:
+    with Sweep() as cluster:
+        cluster.form(3)
+        folder = put(cluster.open_share(PLACE.share, EXPORTED, "permissions=unix") / PLACE.folder, None)
+        os.mkfifo(folder / "new", 0o644)
+        os.chown(folder / "new", folder.stat().st_uid, folder.stat().st_gid)
+        client, rival = NfsClient(PLACE), NfsClient(replace(PLACE, node=RIVAL))
+        repeat_after_kill(cluster, client, lambda: rival.set_attributes_of("new", with_mode(0o600)))
+        client.set_attributes_of("new", with_mode(0o666))
+        equal((folder / "new").stat().st_mode & 0o777, 0o600)
+
+
 def check_a_repeated_open_does_not_take_a_replaced_file_for_empty() -> None:
     with rotated_folder() as (cluster, folder):
         client = NfsClient(PLACE)

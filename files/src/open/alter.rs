@@ -14,6 +14,7 @@ use crate::caller::Caller;
 use crate::error::Result;
 use crate::extended;
 use crate::once::{refuse_repeat, settlement_of};
+use crate::posix::value_of_special;
 use crate::service::Service;
 use crate::share::{Cost, Share};
 
@@ -29,6 +30,10 @@ fn value_of(handle: &Handle, aspect: Aspect) -> storage::Result<u64> {
         Aspect::Extended => extended::with_empty(handle)?.iter().for_each(|own| (&own.name, &own.value).hash(&mut hash)),
     }
     Ok(hash.finish())
+}
+
+fn size_and_value_of(handle: &Handle, aspect: Aspect) -> storage::Result<(u64, u64)> {
+    Ok((handle.stat()?.size, value_of(handle, aspect)?))
 }
 
 impl Open {
@@ -98,11 +103,14 @@ impl Service {
         intent: &Intent,
         Alteration { aspect, value, .. }: Alteration,
     ) -> Result<IntentCommand> {
-        let handle = match self.open_known(share, &intent.file, vec![Arc::clone(&intent.path)]).await {
-            Err(storage::Error::NotFound) => return Ok(IntentCommand::Resolve { number, done: false }),
-            opened => opened?,
+        let (volume, altered) = (share.volume.clone(), intent.clone());
+        let (size, found) = match share.run(Cost::Long, move || value_of_special(&volume, &altered)).await? {
+            Some(found) => (0, found),
+            None => match self.open_known(share, &intent.file, vec![Arc::clone(&intent.path)]).await {
+                Err(storage::Error::NotFound) => return Ok(IntentCommand::Resolve { number, done: false }),
+                opened => share.run(Cost::Long, move || size_and_value_of(&opened?, aspect)).await?,
+            },
         };
-        let (size, found) = share.run(Cost::Long, move || Ok((handle.stat()?.size, value_of(&handle, aspect)?))).await?;
         let is_done = aspect == Aspect::Size(size);
         if is_done || found == value {
             return Ok(IntentCommand::Resolve { number, done: is_done });

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use identity::Token;
-use lease::FileId;
+use lease::{Aspect, FileId};
 use storage::{Handle, Named, Stat, Times};
 use tenure_boxed::boxed;
 
@@ -107,25 +107,6 @@ impl Inode {
         Ok(InodeAttributes { id: self.id(), file_type: self.file_type(), uid, gid, mode, stat })
     }
 
-    /// Changes a special file, which no client can cache. Afterwards the table breaks the leases on
-    /// its folder.
-    async fn change_in_folder(
-        &self,
-        caller: &mut Caller<'_>,
-        folder: FileId,
-        change: impl FnOnce() -> storage::Result<()> + Send + 'static,
-    ) -> Result<()> {
-        caller.check_client_stays()?;
-        let service = Arc::clone(&caller.service);
-        let _underway = service.changes.token();
-        let changed = caller.run(&self.share, Cost::Long, move || service.allows().then(change).transpose()).await;
-        if matches!(changed, Ok(Some(())) | Err(storage::Error::Io(_))) {
-            let report = lease::ForeignAccess::changing_folder(lease::Folder::beside(&self.key(), folder));
-            caller.service.table.foreign_access(&report).await?;
-        }
-        changed?.ok_or(Error::Unavailable)
-    }
-
     /// Sets the owners, the mode and the times. It checks all of them before it changes any.
     #[boxed]
     pub async fn set(&self, caller: &mut Caller<'_>, new: NewAttributes) -> Result<()> {
@@ -141,7 +122,8 @@ impl Inode {
             let (volume, changed) = (self.share.volume.clone(), Arc::clone(link));
             let change = self.share.change_on_host(&caller.token, link, new.owners())?;
             let set = move || volume.change_special(&changed, &change, new.times()).and_then(|()| volume.sync_special(&changed));
-            return self.change_in_folder(caller, link.parent, set).await;
+            let aspect = if new.owners() == OwnerChange::default() { Aspect::WriteTime } else { Aspect::Permissions };
+            return self.alter_special(caller, link, aspect, set).await;
         }
         let open = self.foreign(caller, AccessMask::WRITE_ATTRIBUTES)?;
         if new.owners() != OwnerChange::default() {
