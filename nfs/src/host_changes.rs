@@ -27,8 +27,8 @@ const CHECKED_WITHIN: Duration = Duration::from_secs(1);
 pub(crate) struct Watch {
     /// None if the node does not know what the client caches, as after a failover.
     pub(crate) cached: Mutex<Option<Cached>>,
-    /// The holder's own changes begin and end under this lock. Each has a clone of the value while
-    /// it runs.
+    /// Each running change of the holder has a clone of this `Arc`, so its count says how many run.
+    /// The lock orders their starts and ends.
     pub(crate) own_changes: tokio::sync::Mutex<Arc<()>>,
 }
 

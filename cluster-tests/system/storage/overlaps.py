@@ -1,6 +1,7 @@
 """No two shares reach one file by different paths, because each would have its own locks (docs/shares.md)."""
 
 import os
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import mounts
@@ -12,6 +13,7 @@ from harness.raw_smb import MAY_WRITE, Smb
 from harness.runner import Checks
 
 REFUSAL = "overlap through a mount"
+COUNTS = 100
 
 
 def mount(point: Path, *arguments: str | Path) -> None:
@@ -65,6 +67,27 @@ def a_hard_link_in_two_shares() -> None:
         equal(first.get("ledger"), b"two")
 
 
+def a_counter_that_two_shares_lock() -> None:
+    """Each share keeps taking the file over from the other."""
+
+    def count(client: Smb) -> None:
+        with client.opened("counter", MAY_WRITE) as file:
+            client.lock(file)
+            client.write(file, b"%08d" % (int(client.read(file)) + 1))
+
+    def count_often(client: Smb) -> None:
+        for _ in range(COUNTS):
+            until("the client has counted", lambda: outcome(count, client) == "OK")
+
+    with administered() as cluster, ThreadPoolExecutor() as threads:
+        tops = [cluster.open_share(name) for name in ("first", "second")]
+        clients = [Smb("alice", "first", cluster.host(1)), Smb("alice", "second", cluster.host(2))]
+        clients[0].put("counter", b"%08d" % 0)
+        os.link(tops[0] / "counter", tops[1] / "counter")
+        list(threads.map(count_often, clients))
+        equal(int((tops[0] / "counter").read_text()), 2 * COUNTS)
+
+
 def streams_of_a_removed_share() -> None:
     with administered() as cluster:
         old = cluster.open_share("old")
@@ -77,5 +100,6 @@ def streams_of_a_removed_share() -> None:
 def checks() -> Checks:
     yield "bind mounts", bind_mounts
     yield "a hard link in two shares", a_hard_link_in_two_shares
+    yield "a counter that two shares lock", a_counter_that_two_shares_lock
     yield "the streams of a removed share", streams_of_a_removed_share
     yield "second mounts of GlusterFS", second_mounts_of_gluster

@@ -4,7 +4,7 @@ mod prepare;
 
 use std::sync::Arc;
 
-use storage::Kind;
+use storage::{Handle, Kind};
 use tenure_sdk::Opened;
 
 pub(super) use self::prepare::prepare;
@@ -44,6 +44,10 @@ pub(super) async fn finish(
         if let Some(path) = doubted_path
             && !open.run(caller, Cost::Short, move |handle| handle.is_at(&path)).await?
         {
+            return Ok(None);
+        }
+        // Another share may have a link to the file, and may have taken it over before the grant.
+        if open.linked && !open.run(caller, Cost::Long, Handle::still_has_its_id).await? {
             return Ok(None);
         }
         if wanted.overwrites() && !made {

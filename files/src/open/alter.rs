@@ -32,10 +32,6 @@ fn value_of(handle: &Handle, aspect: Aspect) -> storage::Result<u64> {
     Ok(hash.finish())
 }
 
-fn size_and_value_of(handle: &Handle, aspect: Aspect) -> storage::Result<(u64, u64)> {
-    Ok((handle.stat()?.size, value_of(handle, aspect)?))
-}
-
 impl Open {
     /// Like [`change`](Open::change), for one aspect of the file.
     pub(super) async fn alter(
@@ -104,14 +100,16 @@ impl Service {
         Alteration { aspect, value, .. }: Alteration,
     ) -> Result<IntentCommand> {
         let (volume, altered) = (share.volume.clone(), intent.clone());
-        let (size, found) = match share.run(Cost::Long, move || value_of_special(&volume, &altered)).await? {
-            Some(found) => (0, found),
-            None => match self.open_known(share, &intent.file, vec![Arc::clone(&intent.path)]).await {
+        let (is_done, found) = if let Some(found) = share.run(Cost::Long, move || value_of_special(&volume, &altered)).await? {
+            (false, found)
+        } else {
+            let handle = match self.open_known(share, &intent.file, vec![Arc::clone(&intent.path)]).await {
                 Err(storage::Error::NotFound) => return Ok(IntentCommand::Resolve { number, done: false }),
-                opened => share.run(Cost::Long, move || size_and_value_of(&opened?, aspect)).await?,
-            },
+                opened => opened?,
+            };
+            let (size, found) = share.run(Cost::Long, move || Ok((handle.stat()?.size, value_of(&handle, aspect)?))).await?;
+            (aspect == Aspect::Size(size), found)
         };
-        let is_done = aspect == Aspect::Size(size);
         if is_done || found == value {
             return Ok(IntentCommand::Resolve { number, done: is_done });
         }

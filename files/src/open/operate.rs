@@ -170,6 +170,9 @@ impl Open {
         {
             caller.audit_open(self, "write", None);
         }
+        if self.handle.is_used_in_other_share() {
+            return Err(Error::Rejected(Rejection::SharingViolation));
+        }
         let archive = Archive::after(operation, self.handle.file_kind());
         let needed_sync = self.needed_sync(operation, write_through);
         // An SMB write-through also syncs a new file's directory entry, which a power cut could

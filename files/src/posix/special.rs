@@ -15,7 +15,7 @@ use crate::error::{Error, Result};
 use crate::once::settlement_of;
 use crate::share::Cost;
 
-/// A hash of all that clients can set.
+/// A hash of the owners, the mode and the write time.
 fn value_of(special: &Special) -> u64 {
     let mut hash = Xxh3::new();
     (special.owners, special.mode, special.stat.written).hash(&mut hash);
@@ -51,7 +51,7 @@ impl Inode {
                 && (!first.is_uncertain || first.value != alteration.value)
             {
                 // The lost node may not have told the clients that cache the folder.
-                return self.change_in_folder(caller, special, || Ok(())).await;
+                return self.break_leases_on_folder(caller, special).await;
             }
         }
         let intent = Intent::new(self.key(), Arc::from(special.path.to_string()), special.parent, NameChange::Alter(alteration));
@@ -76,9 +76,14 @@ impl Inode {
         let _underway = service.changes.token();
         let changed = caller.run(&self.share, Cost::Long, move || service.allows().then(change).transpose()).await;
         if matches!(changed, Ok(Some(())) | Err(storage::Error::Io(_))) {
-            let report = ForeignAccess::changing_folder(Folder::beside(&self.key(), special.parent));
-            caller.service.table.foreign_access(&report).await?;
+            self.break_leases_on_folder(caller, special).await?;
         }
         changed?.ok_or(Error::Unavailable)
+    }
+
+    async fn break_leases_on_folder(&self, caller: &Caller<'_>, special: &Special) -> Result<()> {
+        let report = ForeignAccess::changing_folder(Folder::beside(&self.key(), special.parent));
+        caller.service.table.foreign_access(&report).await?;
+        Ok(())
     }
 }

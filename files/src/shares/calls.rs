@@ -39,8 +39,7 @@ struct Known {
     names: BTreeMap<u64, (VolumeId, Arc<str>, Instant)>,
     /// The table's answers from before this time allow no further change.
     void_before: Option<Instant>,
-    /// The node's files have last passed to other nodes by this time, after a fence or on an
-    /// operator's word.
+    /// When this node last learnt that the cluster counts it as fenced.
     fenced_at: Option<Instant>,
     /// The threads of each remote volume, also of those that the node no longer serves.
     threads: Vec<(VolumeId, Threads)>,

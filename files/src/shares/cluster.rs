@@ -1,10 +1,11 @@
 //! The cluster as the threads of a volume see it: its locks and its promises.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use lease::{FileId, FileKey, Folder, State, Subject};
-use storage::{Cluster, ClusterLock, Term, Threads};
+use storage::{Cluster, ClusterLock, Reach, Term, Threads};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
@@ -70,17 +71,19 @@ impl Cluster for NodeCluster {
     fn shares_of_generation(&self, generation: u64) -> storage::Result<Vec<PathBuf>> {
         let service = self.service().ok_or(storage::Error::Unavailable)?;
         let mut folders: Vec<PathBuf> = slots_of_generation(&service, generation).map(|slot| slot.config().path.clone()).collect();
-        // A former share's mount may hang, so it is left alone if a served share has the answer.
         if !slots_of_generation(&service, generation).any(|slot| slot.served_now().is_some()) {
-            folders.extend(service.shares.former_folders.lock().iter().cloned());
+            // Any other mount may be dead, and would fail the lookup in a healthy share.
+            let served = service.shares.reaches().into_iter().filter(|(slot, _)| slot.served_now().is_some());
+            let reaches: Vec<Arc<Reach>> = served.map(|(_, reach)| reach).collect();
+            let former = service.shares.former_folders.lock().clone();
+            folders.extend(Reach::on_mounts_of(&reaches, former)?);
         }
         Ok(folders)
     }
 
     fn is_in_use(&self, generation: u64, file: FileId) -> storage::Result<bool> {
         let service = self.service().ok_or(storage::Error::Unavailable)?;
-        let key_in = |slot: Arc<Slot>| FileKey { volume: slot.config().volume, file, stream: None };
-        let keys: Vec<FileKey> = slots_of_generation(&service, generation).map(key_in).collect();
+        let keys = keys_in_generation(&service, generation, file);
         if keys.is_empty() {
             return Ok(false);
         }
@@ -88,9 +91,19 @@ impl Cluster for NodeCluster {
         let answer = wait_for(&self.runtime, async move { service.near.read_newest(is_in_use).await });
         answer.flatten().ok_or(storage::Error::Unavailable)
     }
+
+    fn keep_from_use(&self, generation: u64, file: FileId) -> storage::Result<Vec<Box<dyn ClusterLock>>> {
+        let service = self.service().ok_or(storage::Error::Unavailable)?;
+        keys_in_generation(&service, generation, file).into_iter().map(|key| self.lock(key, false)).collect()
+    }
 }
 
-/// The shares that have had this generation, and those that the node cannot look into.
+fn keys_in_generation(service: &Service, generation: u64, file: FileId) -> BTreeSet<FileKey> {
+    slots_of_generation(service, generation).map(|slot| FileKey { volume: slot.config().volume, file, stream: None }).collect()
+}
+
+/// The shares that have had this generation. It includes those that the node does not serve now,
+/// because it does not know their generations.
 fn slots_of_generation(service: &Service, generation: u64) -> impl Iterator<Item = Arc<Slot>> {
     service.shares.iter().filter(move |slot| slot.served_now().is_none_or(|share| share.volume.has_had(generation)))
 }

@@ -25,7 +25,7 @@ pub(super) fn refusal(id: ShareId, reach: &Reach, others: &[(Arc<Slot>, Arc<Reac
             let name = &other.config().name;
             return Ok(Some(format!("it reaches files of share '{name}' by another path, and would not share their locks")));
         }
-        // The other share's supervisor then looks again, and finds this share.
+        // Without its reach, the other share's supervisor compares again, and refuses that share.
         *other.reach.lock() = None;
     }
     Ok(None)

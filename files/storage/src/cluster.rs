@@ -40,6 +40,11 @@ pub trait Cluster: Debug + Send + Sync {
     fn is_in_use(&self, _generation: u64, _file: FileId) -> Result<bool> {
         Ok(false)
     }
+
+    /// Blocks until no client has a file open in those shares, and keeps all clients out there.
+    fn keep_from_use(&self, _generation: u64, _file: FileId) -> Result<Vec<Box<dyn ClusterLock>>> {
+        Ok(Vec::new())
+    }
 }
 
 /// A time in which this node has had a promise without a gap.

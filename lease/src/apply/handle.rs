@@ -113,10 +113,11 @@ impl State {
             stays_tracked: false,
             stranded: None,
             locks_in_doubt: None,
+            is_kept_for_locks: false,
         })
     }
 
-    /// The handle of a session's open, or one that keeps nothing.
+    /// The open's handle. An open without one gets a blank handle, which outlasts no connection.
     fn handle_or_blank(&self, file: &FileKey, open: OpenId, session: SessionId) -> Handle {
         let known = self.file(file).and_then(|record| record.handle(open)).cloned();
         known.unwrap_or_else(|| Handle {
@@ -135,6 +136,7 @@ impl State {
             stays_tracked: false,
             stranded: None,
             locks_in_doubt: None,
+            is_kept_for_locks: false,
         })
     }
 
@@ -238,15 +240,16 @@ impl Step<'_> {
         Ok(Outcome::Resilient { timeout })
     }
 
-    /// Makes an open durable through which Linux locks. With `nolease` it has not asked for that,
-    /// but its programs rely on their locks after a failover all the same.
+    /// Makes an open durable because Linux locks through it. With `nolease` Linux asks for no
+    /// durable handle, but its programs expect their locks to outlast a failover.
     pub(super) fn keep_for_locks(&mut self, file: &FileKey, asked: &Lock) {
         let handle = self.state.handle_or_blank(file, asked.open, asked.session);
         if handle.survival.is_some() {
             return;
         }
         let options = handle.options | OPTION_MAY_BE_ABANDONED;
-        let kept = Handle { survival: Some(Survival::Durable), timeout: TIMEOUT_DEFAULT, options, ..handle };
+        let kept =
+            Handle { survival: Some(Survival::Durable), timeout: TIMEOUT_DEFAULT, options, is_kept_for_locks: true, ..handle };
         self.state.edit_file(file).put_handle(asked.open, kept);
     }
 

@@ -44,12 +44,17 @@ impl Step<'_> {
         if self.is_replay(&file, asked.open, asked.sequence) {
             return Some(Ok(Outcome::Locked));
         }
-        // A node below that rule level does not read the process from the log.
+        // Older nodes ignore the process in the log. All have to, or their tables would differ.
         let linux_process = asked.linux_process.filter(|_| self.state.rule_level() >= LOCKING_PROCESSES_SINCE);
-        let asked = &Lock { linux_process, ..asked.clone() };
+        let mut asked = Lock { linux_process, ..asked.clone() };
         if linux_process.is_some() {
-            self.keep_for_locks(&file, asked);
+            self.keep_for_locks(&file, &asked);
+            self.state.leave_out_locks_of_replaced_opens(&file, &mut asked);
         }
+        if asked.locks.is_empty() {
+            return Some(Ok(Outcome::Locked));
+        }
+        let asked = &asked;
         self.drop_unknown_locks(&file, asked);
         let answer = self.attempt_lock(&file, asked, false);
         if matches!(answer, None | Some(Err(Rejection::LockNotGranted))) {

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use super::Step;
 use crate::id::{FileKey, OpenId, SessionId};
 use crate::range::{ByteRange, Lock, LockOwner, RangeLock};
-use crate::state::{File, Handle, Keyed, LockRecord, Locks, OpenRecord, State, Waiting};
+use crate::state::{File, Handle, Keyed, LockRecord, OpenRecord, State, Waiting};
 
 impl File {
     /// True if a request through this open proves that its client does not know the `held` lock.
@@ -20,19 +20,15 @@ impl File {
         if in_doubt(holder).is_none_or(|last| held.number > last) {
             return false;
         }
-        let is_same_process = held.linux_process.is_none() || held.linux_process == process;
         if holder == through.id {
+            let is_same_process = held.linux_process.is_none() || held.linux_process == process;
             // Processes that open one file share an open, and each can have the same shared lock.
             return asked == held.lock && (asked.exclusive || is_same_process);
         }
         // A request through an open from before the failover may be a repeat, so it proves nothing.
         let is_new = self.handle(through.id).is_some_and(|handle| handle.is_of_linux() && handle.locks_in_doubt.is_none());
-        if through.key().is_none() {
-            // Without a lease Linux opens the file anew, and sends the locks of the old open again.
-            return is_new && asked == held.lock && is_same_process && self.may_stand_for(through.id, holder);
-        }
         // Linux has one list of locks for each lease.
-        let has_same_lease = self.open(holder).is_some_and(|open| open.hold() == through.hold());
+        let has_same_lease = through.key().is_some() && self.open(holder).is_some_and(|open| open.hold() == through.hold());
         is_new && has_same_lease && (asked.exclusive || held.lock.exclusive)
     }
 
@@ -48,13 +44,7 @@ impl File {
         if new.key().is_some() {
             return new.hold() == old.hold();
         }
-        old.key().is_none() && new.client == old.client && self.has_lock_with_process(stranded)
-    }
-
-    /// True if the open has a lock whose process the table knows, which needs rule level 28.
-    fn has_lock_with_process(&self, open: OpenId) -> bool {
-        let mut locks = self.locks().into_iter().flat_map(Locks::iter);
-        locks.any(|held| held.owner == LockOwner::Open(open) && held.linux_process.is_some())
+        new.client == old.client && self.handle(stranded).is_some_and(|handle| handle.is_kept_for_locks)
     }
 
     /// This open, and the stranded ones whose locks Linux may take for its own.
@@ -76,6 +66,23 @@ impl File {
 }
 
 impl State {
+    /// Removes the ranges that the same process has locked through an open that this one replaces.
+    /// Without a lease, Linux opens a file anew after a failover, and sends all its locks again.
+    pub(super) fn leave_out_locks_of_replaced_opens(&self, file: &FileKey, asked: &mut Lock) {
+        let Some(record) = self.file(file) else { return };
+        let Some(locks) = record.locks() else { return };
+        let is_replaced = |holder: OpenId| {
+            record.handle(holder).is_some_and(|handle| handle.is_kept_for_locks) && record.may_stand_for(asked.open, holder)
+        };
+        let is_own = |held: &LockRecord| {
+            held.linux_process == asked.linux_process && matches!(held.owner, LockOwner::Open(holder) if is_replaced(holder))
+        };
+        let is_held = |lock: &RangeLock| {
+            lock.range.is_valid() && locks.overlapping(lock.range).any(|held| held.lock == *lock && is_own(held))
+        };
+        asked.locks = asked.locks.iter().copied().filter(|lock| !is_held(lock)).collect();
+    }
+
     /// The opens through which a session has a lock request parked.
     fn opens_with_parked_locks(&self, session: SessionId) -> BTreeSet<OpenId> {
         let open_of = |request| {
@@ -118,7 +125,7 @@ impl Step<'_> {
         for lock in asked.locks.iter().filter(|lock| lock.range.is_valid()) {
             let held =
                 locks.overlapping(lock.range).filter(|held| record.is_unknown_lock(through, asked.linux_process, *lock, held));
-            // An open can have the same shared lock several times, and a repeat stands for one.
+            // An open can hold the same shared lock several times. A repeat replaces only one.
             let (repeated, others): (Vec<&LockRecord>, Vec<&LockRecord>) =
                 held.partition(|held| held.owner == LockOwner::Open(asked.open));
             unknown.extend(repeated.last().into_iter().chain(&others).map(|held| held.number));

@@ -331,6 +331,8 @@ pub(super) struct Handle {
     pub(super) stranded: Option<Stranded>,
     #[prost(uint64, optional, tag = "17")]
     pub(super) locks_in_doubt: Option<u64>,
+    #[prost(bool, tag = "18")]
+    pub(super) is_kept_for_locks: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -59,6 +59,9 @@ pub(crate) struct Handle {
     /// Set by the first failover of a Linux client's open. That client may have missed the answer
     /// to any lock with a number up to this one.
     pub(crate) locks_in_doubt: Option<u64>,
+    /// The open is durable only because Linux has locked through it, so Linux will never reconnect
+    /// it (rule level 28).
+    pub(crate) is_kept_for_locks: bool,
 }
 
 impl Handle {

@@ -98,7 +98,7 @@ impl Handle {
 
     /// True if the client reconnects the open only when a program reads or writes it.
     pub(crate) fn is_reconnected_lazily(&self) -> bool {
-        self.is_of_linux() && self.create_guid.is_none()
+        self.is_of_linux() && self.create_guid.is_none() && !self.is_kept_for_locks
     }
 }
 

@@ -438,7 +438,28 @@ fn a_lock_without_a_lease_outlasts_a_failover_and_a_new_open() {
         let unlock = Unlock { session: linux.session, open: new, ranges: vec![RANGE], sequence: None };
         assert_eq!(linux.world.outcome(2, Command::Unlock(unlock)), Ok(Outcome::Unlocked));
         assert_eq!(linux.world.outcome(1, lock(session, rival)), Ok(Outcome::Locked));
+
+        linux.wait(Duration::from_secs(200), Duration::from_millis(500));
+        assert!(linux.world.state.file(&file(2)).unwrap().open(old).is_none());
     }
+}
+
+#[test]
+fn a_refused_repeat_of_two_locks_ends_neither() {
+    let mut linux = Linux::under(LOCKING_PROCESSES_SINCE, Caching::None);
+    let of_file = |session| Open { file: file(2), ..open(session) };
+    let both = [RANGE, ByteRange::new(1000, 1)].map(|range| RangeLock { range, exclusive: true });
+    let request = |session, open, locks: &[RangeLock], process| {
+        let (locks, linux_process) = (locks.to_vec(), Some(process));
+        Command::Lock(Lock { session, open, locks, wait: false, sequence: None, allocation: 8, linux_process })
+    };
+    let old = linux.world.open_id(1, of_file(linux.session));
+    linux.world.outcome(1, request(linux.session, old, &both[..1], 7)).unwrap();
+    linux.world.outcome(1, request(linux.session, old, &both[1..], 8)).unwrap();
+    linux.fail_over();
+    let new = linux.world.open_id(2, of_file(linux.session));
+    assert_eq!(linux.world.outcome(2, request(linux.session, new, &both, 7)), Err(Rejection::LockNotGranted));
+    assert_eq!(linux.world.state.locks_on(&file(2)).len(), 2);
 }
 
 #[test]

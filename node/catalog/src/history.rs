@@ -52,9 +52,13 @@ pub fn list(catalog: &Catalog) -> Vec<pb::PastChange> {
 }
 
 /// The folders of the shares that the last changes have removed or moved.
-pub fn former_folders(catalog: &Catalog) -> BTreeSet<PathBuf> {
-    let reversals = REVERSALS.into_iter().flat_map(|kind| Record::all(catalog, kind));
-    reversals.flat_map(|stored| reversal::former_folders(stored.text("records").unwrap_or_default())).collect()
+pub fn former_folders(catalog: &Catalog) -> Result<BTreeSet<PathBuf>, String> {
+    let mut folders = BTreeSet::new();
+    for stored in REVERSALS.into_iter().flat_map(|kind| Record::all(catalog, kind)) {
+        let found = reversal::former_folders(stored.text("records").unwrap_or_default());
+        folders.extend(found.map_err(|why| format!("change {}: {why}", stored.name))?);
+    }
+    Ok(folders)
 }
 
 fn number_of(entry: &Record) -> u64 {

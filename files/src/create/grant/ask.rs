@@ -24,7 +24,7 @@ pub(in crate::create) fn request(caller: &Caller<'_>, share: &Share, wanted: &Wa
     let Target { handle, made, linked, rights, .. } = target;
     let mut asked = asked(caller, share, wanted, handle.kind() == Kind::Directory);
     if handle.is_used_in_other_share() {
-        // No write through the other share would break this caching.
+        // A write through the other share would break no lease here, so the client must not cache.
         asked.lease = asked.lease.map(|lease| LeaseRequest { state: Caching::None, ..lease });
         asked.oplock = OplockLevel::None;
     }

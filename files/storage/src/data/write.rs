@@ -54,9 +54,6 @@ impl Handle {
 
     /// Changes the data, and sees to the time of that: a change to a stream is one to its file (MS-FSA 2.1.1.4).
     pub(crate) fn change_data<T>(&self, change: impl FnOnce(&File) -> Result<T>) -> Result<T> {
-        if self.is_used_in_other_share() {
-            return Err(Error::Busy);
-        }
         let _not_moving = self.is_moving.try_read().filter(|is_moving| !**is_moving).ok_or(Error::Busy)?;
         self.before_change()?;
         self.require_write_access()?;

@@ -7,7 +7,7 @@
 //! | --- | --- | --- | --- |
 //! | the current one | its own | the same | stays |
 //! | an earlier one | any | restored | stays, for the first file that claims it |
-//! | another share's | its own | moved or linked | is new, once [that share's clients](super::other_share) have closed it |
+//! | another share's | its own | moved or linked | is new, once [unused](super::other_share) there |
 //! | otherwise | | a copy | is new, and it gets copies of the streams, also from another share |
 
 use std::os::fd::{AsFd, BorrowedFd};
@@ -16,7 +16,7 @@ use std::time::SystemTime;
 
 use lease::FileId;
 use rustix::io::Errno;
-use xxhash_rust::xxh3::xxh3_128;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use super::bundle::Bundle;
 use super::generation::{self, Generations};
@@ -158,7 +158,7 @@ impl Volume {
         (stored.id, bundle)
     }
 
-    fn identify(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<FileId> {
+    pub(super) fn identify(&self, file: BorrowedFd<'_>, facts: &Statx) -> Result<FileId> {
         if self.live().is_some() {
             // The streams of a snapshot are under the stored id, whatever inode the file has there.
             let id = Stored::read(file)?.map(|stored| stored.id).or(identity::computed_ids(file, facts)?.next());
@@ -242,10 +242,16 @@ impl Volume {
         let old = found.stored;
         let origin = Origin { id: old.id, generation: old.generation };
         let is_of_other_share = !self.has_had(old.generation);
-        let is_same_file = old.inode == inode && identity::file_type(facts) == FileType::RegularFile;
-        if is_of_other_share && is_same_file && self.is_in_use_at(&origin)? {
+        let is_moved = is_of_other_share && old.inode == inode && identity::file_type(facts) == FileType::RegularFile;
+        if is_moved && self.is_in_use_at(&origin)? {
             self.fetch_from_other_share(file, facts, &origin, origin.read_only_id())?;
             return Ok(origin.read_only_id());
+        }
+        let is_linked = is_moved && facts.stx_nlink > 1;
+        let _locks = if is_linked { self.keep_from_use_at(&origin)? } else { Vec::new() };
+        if is_linked && identity::synced_facts(file).and_then(|_| Stored::read(file))? != Some(old) {
+            // Another node or a third share was quicker.
+            return self.identify(file, facts);
         }
         let same = Stored { inode, generation: generations.current(), ..old };
         let new = if same == old {
@@ -255,6 +261,9 @@ impl Volume {
             Stored { id, ..same }
         } else if generations.earlier().contains(&old.generation) && self.claim(same, old.inode)? {
             same
+        } else if is_linked {
+            // The inode in the id proves to the next share that the streams are this file's.
+            Stored { id: identity::id_of(inode, xxh3_64(&same.bytes()).cast_signed()), ..same }
         } else {
             same.with_derived_id()
         };

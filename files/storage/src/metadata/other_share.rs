@@ -4,13 +4,14 @@
 //! Each share has its own locks and leases. So a file stays with the other share for as long as
 //! clients use it there, and is *read-only here* until then.
 
-use std::os::fd::{BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 
 use lease::FileId;
 use rustix::io::Errno;
 
 use super::extra::Extra;
 use super::{identity, xattr};
+use crate::cluster::ClusterLock;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::names::name::Name;
@@ -18,7 +19,7 @@ use crate::names::{directory, entries, hidden_folder};
 use crate::sys::Statx;
 use crate::volume::{Volume, open_root};
 
-/// The second half of the id of a file that is read-only here. No file is born at that time.
+/// Stands for the birth time in the id of a file that another share uses. No real file has it.
 const STAMP_OF_READ_ONLY: i64 = i64::MIN;
 
 /// The id that another share has stored with a file.
@@ -35,10 +36,16 @@ impl Origin {
 }
 
 impl Handle {
-    /// True if clients were using the file through another share when this one found it. No client
-    /// may write, lock or cache it through this handle.
+    /// True if clients were using the file through another share when this handle was opened. No
+    /// client may ever change, lock or cache the file through this handle.
     pub fn is_used_in_other_share(&self) -> bool {
         self.id.to_bytes()[8..] == STAMP_OF_READ_ONLY.to_le_bytes()
+    }
+
+    /// False if another share has taken the file over since this handle was opened.
+    pub fn still_has_its_id(&self) -> Result<bool> {
+        let facts = identity::synced_facts(&self.file)?;
+        Ok(self.volume.identify(self.file.as_fd(), &facts)? == self.id)
     }
 }
 
@@ -50,6 +57,11 @@ impl Volume {
 
     pub(super) fn is_in_use_at(&self, origin: &Origin) -> Result<bool> {
         self.cluster().map_or(Ok(false), |cluster| cluster.is_in_use(origin.generation, origin.id))
+    }
+
+    /// Keeps the other share's clients from opening a file while this share takes it over.
+    pub(super) fn keep_from_use_at(&self, origin: &Origin) -> Result<Vec<Box<dyn ClusterLock>>> {
+        self.cluster().map_or(Ok(Vec::new()), |cluster| cluster.keep_from_use(origin.generation, origin.id))
     }
 
     /// Gives a file, under its `new` id, copies of what its former share keeps for it.

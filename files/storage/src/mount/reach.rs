@@ -4,8 +4,10 @@
 //! are two devices. Their paths and inode numbers only raise a suspicion, because a clone has the
 //! same. A new file that shows through both mounts proves it.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use rustix::io::Errno;
 
@@ -48,6 +50,17 @@ impl Reach {
     /// False once something has been mounted or unmounted in it. It makes no call to the storage.
     pub fn is_current(&self) -> Result<bool> {
         Ok(MountTable::read()?.places(&self.top) == self.places)
+    }
+
+    /// Those `folders` that lie on the mount of one of the `shares`. It makes no call to the
+    /// storage.
+    pub fn on_mounts_of(shares: &[Arc<Reach>], folders: BTreeSet<PathBuf>) -> Result<Vec<PathBuf>> {
+        if folders.is_empty() {
+            return Ok(Vec::new());
+        }
+        let table = MountTable::read()?;
+        let is_known = |place: &Place| shares.iter().flat_map(|share| &share.places).any(|own| own.mount == place.mount);
+        Ok(folders.into_iter().filter(|folder| table.places(folder).first().is_some_and(is_known)).collect())
     }
 
     /// True if a file can lie in both. If they may be on one storage, the call blocks, and makes a

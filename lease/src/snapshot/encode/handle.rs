@@ -121,6 +121,7 @@ pub(super) fn handle(part: &Handle) -> wire::Handle {
         stays_tracked,
         stranded,
         locks_in_doubt,
+        is_kept_for_locks,
     } = part;
     let (writes, doubted_server) = writes.to_numbers();
     wire::Handle {
@@ -146,6 +147,7 @@ pub(super) fn handle(part: &Handle) -> wire::Handle {
         stays_tracked: *stays_tracked,
         stranded: stranded.map(super::stranded::stranded),
         locks_in_doubt: *locks_in_doubt,
+        is_kept_for_locks: *is_kept_for_locks,
     }
 }
 
@@ -168,6 +170,7 @@ pub(in crate::snapshot) fn handle_from(message: wire::Handle) -> Option<Handle> 
         stays_tracked,
         stranded,
         locks_in_doubt,
+        is_kept_for_locks,
     } = message;
     Some(Handle {
         survival: match survival {
@@ -197,5 +200,6 @@ pub(in crate::snapshot) fn handle_from(message: wire::Handle) -> Option<Handle> 
             Some(stranded) => Some(super::stranded::stranded_from(stranded)?),
         },
         locks_in_doubt,
+        is_kept_for_locks,
     })
 }

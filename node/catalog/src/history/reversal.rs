@@ -83,21 +83,21 @@ fn altered(before: &Record, after: &Record) -> Record {
     item
 }
 
-fn decode(text: &str) -> Option<Vec<pb::CatalogRecord>> {
-    let bytes = BASE64_STANDARD.decode(text).ok()?;
-    Some(pb::CatalogRecords::decode(&*bytes).ok()?.records)
+fn decode(text: &str) -> Result<Vec<pb::CatalogRecord>, &'static str> {
+    let decoded = BASE64_STANDARD.decode(text).ok().and_then(|bytes| pb::CatalogRecords::decode(&*bytes).ok());
+    Ok(decoded.ok_or("its old values cannot be read")?.records)
 }
 
 /// The folders of the shares that a change has removed or moved.
-pub(super) fn former_folders(text: &str) -> impl Iterator<Item = PathBuf> + use<> {
-    let of_shares = decode(text).into_iter().flatten().filter(|item| matches!(Kind::named(&item.kind), Ok(Kind::Share)));
-    of_shares.filter_map(|item| Record::of_message(Kind::Share, item).text(&format!("{OLD}path")).map(PathBuf::from))
+pub(super) fn former_folders(text: &str) -> Result<Vec<PathBuf>, &'static str> {
+    let of_shares = decode(text)?.into_iter().filter(|item| matches!(Kind::named(&item.kind), Ok(Kind::Share)));
+    Ok(of_shares.filter_map(|item| Record::of_message(Kind::Share, item).text(&format!("{OLD}path")).map(PathBuf::from)).collect())
 }
 
 /// The error says which later change is in the way.
 pub(super) fn apply(draft: &mut Draft, text: &str) -> Result<(), String> {
     let mut deleted = Vec::new();
-    for message in decode(text).ok_or("its old values cannot be read")? {
+    for message in decode(text)? {
         let item = Record::of_message(Kind::named(&message.kind).map_err(|refusal| refusal.to_string())?, message);
         let present =
             if ALWAYS_THERE.contains(&item.kind) { Some(draft.single(item.kind)) } else { draft.get(item.kind, &item.name) };

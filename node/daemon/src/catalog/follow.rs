@@ -169,7 +169,10 @@ impl CatalogNode {
                 tracing::warn!(%error, "cannot note in the data folder that the node's files no longer count; tenure user may go on editing them");
             }
             if is_new(Kind::Share) {
-                front.shares.set_former_folders(history::former_folders(&catalog));
+                match history::former_folders(&catalog) {
+                    Ok(folders) => front.shares.set_former_folders(folders),
+                    Err(problem) => tracing::warn!(problem, "files from a removed share may lack their streams"),
+                }
             }
             if [Kind::Domain, Kind::Computer, Kind::Idmap, Kind::DirectoryIds].into_iter().any(is_new) {
                 self.follow_domain(front, &catalog)

@@ -147,6 +147,10 @@ fn caching(context: &Context, request: &CreateRequest<'_>) -> Result<(Option<Lea
     if request.oplock_level == OPLOCK_LEVEL_LEASE {
         return Ok((request.contexts.lease.filter(|_| leases).map(|lease| lease.request()), OplockLevel::None));
     }
+    if context.is_linux() {
+        // No break of an oplock reaches Linux after a failover, so it would lose its cached locks.
+        return Ok((None, OplockLevel::None));
+    }
     // A level that does not exist asks for nothing.
     Ok((None, OplockLevel::from_byte(request.oplock_level).unwrap_or_default()))
 }
