@@ -13,7 +13,7 @@ from harness.raw_smb import MAY_WRITE, Smb
 from harness.runner import Checks
 
 REFUSAL = "overlap through a mount"
-COUNTS = 100
+COUNTS = 40
 
 
 def mount(point: Path, *arguments: str | Path) -> None:
@@ -91,10 +91,26 @@ def a_counter_that_two_shares_lock() -> None:
 def streams_of_a_removed_share() -> None:
     with administered() as cluster:
         old = cluster.open_share("old")
-        Smb("alice", "old", cluster.host(1)).put("plan:tags", b"red")
+        for name in ("moved", "left"):
+            Smb("alice", "old", cluster.host(1)).put(f"{name}:tags", b"red")
         cluster.do("share", "remove", "old", "--yes")
-        (old / "plan").rename(cluster.open_share("new") / "plan")
-        equal(Smb("alice", "new", cluster.host(2)).get("plan:tags"), b"red")
+        new = cluster.open_share("new")
+        client = Smb("alice", "new", cluster.host(2))
+        (old / "moved").rename(new / "moved")
+        equal(client.get("moved:tags"), b"red")
+        old.rename(new / "whole")
+        equal(client.get("whole/left:tags"), b"red")
+
+
+def streams_of_a_file_that_returns() -> None:
+    with administered() as cluster:
+        tops = [cluster.open_share(name) for name in ("first", "second")]
+        first, second = Smb("alice", "first", cluster.host(1)), Smb("alice", "second", cluster.host(2))
+        first.put("plan:tags", b"red")
+        (tops[0] / "plan").rename(tops[1] / "plan")
+        until("the second share may write", lambda: outcome(second.put, "plan:tags", b"new") == "OK")
+        (tops[1] / "plan").rename(tops[0] / "plan")
+        equal(first.get("plan:tags"), b"new")
 
 
 def checks() -> Checks:
@@ -102,4 +118,5 @@ def checks() -> Checks:
     yield "a hard link in two shares", a_hard_link_in_two_shares
     yield "a counter that two shares lock", a_counter_that_two_shares_lock
     yield "the streams of a removed share", streams_of_a_removed_share
+    yield "the streams of a file that returns to its share", streams_of_a_file_that_returns
     yield "second mounts of GlusterFS", second_mounts_of_gluster

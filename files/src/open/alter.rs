@@ -101,7 +101,8 @@ impl Service {
     ) -> Result<IntentCommand> {
         let (volume, altered) = (share.volume.clone(), intent.clone());
         let (is_done, found) = if let Some(found) = share.run(Cost::Long, move || value_of_special(&volume, &altered)).await? {
-            (false, found)
+            // A request without a key does not wait for this intent, and may have set a newer time.
+            (aspect == Aspect::WriteTime && found != value, found)
         } else {
             let handle = match self.open_known(share, &intent.file, vec![Arc::clone(&intent.path)]).await {
                 Err(storage::Error::NotFound) => return Ok(IntentCommand::Resolve { number, done: false }),

@@ -68,9 +68,10 @@ impl File {
 impl State {
     /// Removes the ranges that the same process has locked through an open that this one replaces.
     /// Without a lease, Linux opens a file anew after a failover, and sends all its locks again.
+    /// That request never waits.
     pub(super) fn leave_out_locks_of_replaced_opens(&self, file: &FileKey, asked: &mut Lock) {
         let Some(record) = self.file(file) else { return };
-        let Some(locks) = record.locks() else { return };
+        let Some(locks) = record.locks().filter(|_| !asked.wait) else { return };
         let is_replaced = |holder: OpenId| {
             record.handle(holder).is_some_and(|handle| handle.is_kept_for_locks) && record.may_stand_for(asked.open, holder)
         };

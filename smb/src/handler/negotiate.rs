@@ -6,6 +6,7 @@ use std::time::SystemTime;
 
 use lease::ClientGuid;
 use rand::RngExt as _;
+use xxhash_rust::xxh3::xxh3_128;
 
 use super::{Answer, malformed};
 use crate::connection::{Connection, Negotiated};
@@ -53,7 +54,7 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     contexts.extend(posix.then(posix::negotiate_context));
     let connection = Arc::clone(&context.connection);
     let is_nameless = dialect == Dialect::SMB_2_0_2 && request.client_guid == ClientGuid::default();
-    let client = if is_nameless { nameless() } else { request.client_guid };
+    let client = if is_nameless { nameless(&connection) } else { request.client_guid };
     let mut capabilities = capabilities(dialect, request.capabilities, cipher);
     if context.life.service.shares.grant_no_folder_leases() {
         // No share would grant a directory lease, and Linux would ask for one in vain before each read of a folder.
@@ -83,9 +84,10 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     Ok(NtStatus::SUCCESS)
 }
 
-/// A name for a client that has none: those of 2.0.2 say nothing but zeroes (MS-SMB2 2.2.3), and all would be one client to the table.
-fn nameless() -> ClientGuid {
-    ClientGuid::from_u128(rand::random())
+/// The ClientGuid of a client of 2.0.2, which sends only zeroes (MS-SMB2 2.2.3). It follows from the
+/// client's address, because the table has to recognise the client after a failover.
+fn nameless(connection: &Connection) -> ClientGuid {
+    ClientGuid::from_u128(xxh3_128(connection.origin.address.to_canonical().to_string().as_bytes()))
 }
 
 /// The dialect that is spoken with who offers these (MS-SMB2 3.3.5.4).
@@ -219,7 +221,7 @@ pub(crate) fn answer_smb1(life: &Life, connection: &Connection, frame: &[u8]) ->
     if dialect == Dialect::SMB_2_0_2 {
         connection.set_negotiated(Negotiated {
             dialect,
-            client: nameless(),
+            client: nameless(connection),
             client_capabilities: 0,
             client_security_mode: 0,
             client_dialects: Vec::new(),

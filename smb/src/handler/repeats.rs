@@ -7,10 +7,11 @@ use files::{Purpose, Share, SmbPath, Waiter as _, Wanted};
 
 use super::names;
 use crate::ntstatus::status;
+use crate::open::Open;
 use crate::request::{Change, Context};
 use crate::wire::close::CloseResponse;
 use crate::wire::create::{AccessMask, CreateDisposition, CreateOptions, CreateRequest};
-use crate::wire::info::set::{Disposition, Rename};
+use crate::wire::info::set::{Disposition, EndOfFile, Rename};
 use crate::wire::info::{FileClass, InfoType};
 use crate::wire::set_info::{SetInfoRequest, SetInfoResponse};
 use crate::wire::{Command, NtStatus};
@@ -50,7 +51,7 @@ impl Steps {
         } else if is(FileClass::Disposition) {
             self.marks_for_deletion = Disposition::decode(set.data).is_ok_and(|asked| asked.delete_pending);
         } else {
-            self.settings.push([&[set.info_type, set.class], set.data].concat());
+            self.settings.push(setting_of(&set));
         }
     }
 
@@ -94,6 +95,31 @@ pub(super) async fn was_done_before(
         finish_deletion(context, share, hidden).await?;
     }
     Ok(is_done)
+}
+
+/// Runs before a SET_INFO of a file. True if it is a truncation through a handle of Linux, and an
+/// earlier try has made it.
+///
+/// Linux repeats such a request with its old FileId, or by path. It reconnects the handle before a
+/// new truncation, so a request through a connected handle is no repeat.
+pub(super) async fn was_truncated_before(context: &mut Context, open: &Open, set: &SetInfoRequest<'_>) -> Result<bool, NtStatus> {
+    if set.class != FileClass::EndOfFile.code() || !context.is_linux() || context.request_key().is_some() {
+        return Ok(false);
+    }
+    let (Ok(asked), Some(share)) = (EndOfFile::decode(set.data), context.share()) else { return Ok(false) };
+    let change = Change::Alteration(open.path(), vec![setting_of(set)]);
+    if context.borrowed_open(open.id).is_some() {
+        return context.begin_change(&share, &change).await;
+    }
+    // Linux follows each overwrite with a truncation that changes nothing, and so needs no key.
+    if open.stat(&mut context.caller()?).await.map_err(status)?.size != asked.end_of_file {
+        context.begin_new_change(&share, &change).await?;
+    }
+    Ok(false)
+}
+
+fn setting_of(set: &SetInfoRequest<'_>) -> Vec<u8> {
+    [&[set.info_type, set.class], set.data].concat()
 }
 
 /// Linux 7 deletes an open file by a rename to a hidden name and a mark. The first try may have

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use files::Caller;
 
 use super::query_info::filesystem::SECTOR_BYTES;
-use super::{Answer, extended, malformed, transfer};
+use super::{Answer, extended, malformed, repeats, transfer};
 use crate::ntstatus::status;
 use crate::open::{MODE_SETTABLE, Open};
 use crate::request::Context;
@@ -38,6 +38,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     transfer::check(context, u32::try_from(request.data.len()).unwrap_or(u32::MAX))?;
     let open = context.open(request.file_id)?;
     match InfoType::from_code(request.info_type).ok_or(NtStatus::INVALID_PARAMETER)? {
+        InfoType::File if Box::pin(repeats::was_truncated_before(context, &open, &request)).await? => {}
         InfoType::File => {
             let session = Arc::clone(context.session()?);
             file(&mut context.caller()?, &session, &open, request.class, request.data).await?;

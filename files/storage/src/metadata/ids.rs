@@ -254,9 +254,15 @@ impl Volume {
             return self.identify(file, facts);
         }
         let same = Stored { inode, generation: generations.current(), ..old };
-        let new = if same == old {
+        if same == old {
             return Ok(old.id);
-        } else if let Some(id) = self.computed_id_with_streams(file, facts)?.filter(|id| *id != old.id) {
+        }
+        let mut id_with_streams = self.computed_id_with_streams(file, facts)?.filter(|id| *id != old.id);
+        if id_with_streams.is_some() && is_of_other_share && !self.folders_of_origin(file, &origin)?.is_empty() {
+            // The file has come back from another share, which has its newer streams.
+            id_with_streams = None;
+        }
+        let new = if let Some(id) = id_with_streams {
             // An older version has served the file since it was copied.
             Stored { id, ..same }
         } else if generations.earlier().contains(&old.generation) && self.claim(same, old.inode)? {

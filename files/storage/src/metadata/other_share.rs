@@ -5,6 +5,7 @@
 //! clients use it there, and is *read-only here* until then.
 
 use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
+use std::path::PathBuf;
 
 use lease::FileId;
 use rustix::io::Errno;
@@ -64,10 +65,24 @@ impl Volume {
         self.cluster().map_or(Ok(Vec::new()), |cluster| cluster.keep_from_use(origin.generation, origin.id))
     }
 
+    /// The folders that may be the top of a file's former share. The host may have moved that whole
+    /// folder into this share.
+    pub(super) fn folders_of_origin(&self, file: BorrowedFd<'_>, origin: &Origin) -> Result<Vec<PathBuf>> {
+        let Some(cluster) = self.cluster() else { return Ok(Vec::new()) };
+        let mut folders = cluster.shares_of_generation(origin.generation)?;
+        let path = entries::path_of(file).read_link()?;
+        let top = entries::path_of(self.root_fd()).read_link()?;
+        for folder in path.ancestors().skip(1).take_while(|folder| *folder != top && folder.starts_with(&top)) {
+            if hidden_folder::is_kept_in(open_root(folder)?) {
+                folders.push(folder.to_owned());
+            }
+        }
+        Ok(folders)
+    }
+
     /// Gives a file, under its `new` id, copies of what its former share keeps for it.
     pub(super) fn fetch_from_other_share(&self, file: BorrowedFd<'_>, facts: &Statx, origin: &Origin, new: FileId) -> Result<()> {
-        let Some(cluster) = self.cluster() else { return Ok(()) };
-        for share in cluster.shares_of_generation(origin.generation)? {
+        for share in self.folders_of_origin(file, origin)? {
             let (hidden, streams) = match open_root(&share).and_then(hidden_folder::existing) {
                 // The node does not serve that share, because it lacks the folder or the rights.
                 Ok(None) | Err(Error::NotFound | Error::NotDirectory | Error::AccessDenied) => continue,
