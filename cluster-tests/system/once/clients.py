@@ -324,6 +324,15 @@ class Linux(ByPath):
     def remove(self) -> None:
         self.through("old", (MAY_DELETE, SHARE_ALL, OPEN, DELETE_ON_CLOSE))
 
+    def truncate_open(self) -> None:
+        """Linux truncates an open file through its handle, and repeats that by path."""
+        first_smb = self.smb
+        file = self.smb.open(self.path("old"), MAY_WRITE)
+        through_handle = [(raw_smb.SET, setting(file, END_OF_FILE, bytes(8)))]
+        opening = (raw_smb.CREATE, create_request(self.path("old"), (MAY_WRITE, SHARE_ALL, OPEN, 0), {}))
+        by_path = [opening, (raw_smb.SET, setting(SAME_FILE, END_OF_FILE, bytes(8))), CLOSING]
+        self.request(lambda: through_handle if self.smb is first_smb else by_path)
+
     def remove_open(self) -> None:
         """Linux 7 deletes a file that one of its programs has open in three steps."""
         renaming = (raw_smb.SET, setting(SAME_FILE, raw_smb.RENAME, new_name(self.path(".__smb0001"), True)))

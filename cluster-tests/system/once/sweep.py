@@ -76,6 +76,7 @@ RIVALS = {
     "remove": ["remove", "refill"],
     "remove_open": ["refill"],
     "truncate": ["add_line"],
+    "truncate_open": ["add_line"],
     "empty_by_open": ["add_line"],
 }
 # The client first makes the entry on which these operations act.
@@ -108,7 +109,7 @@ ROWS = [
     *rows(NfsClient, "create", "save", "save_with_acl", "mkdir", "symlink", "link", "rename", "remove", "truncate", "empty_by_open", "set_attributes"),
     *rows(Nfs3Client, "create", "create_guarded", "save", "mkdir", "symlink", "mknod", "link", "rename", "remove", "rmdir", "set_attributes", "write"),
     *rows(Nfs3Client, "truncate", "empty_by_open"),
-    *rows(Linux, "create", "save", "mkdir", "symlink", "link", "rename", "remove", "remove_open", "truncate", "protect"),
+    *rows(Linux, "create", "save", "mkdir", "symlink", "link", "rename", "remove", "remove_open", "truncate", "truncate_open", "protect"),
     *rows(Mac, "create", "mkdir", "symlink", "rename", "remove", "truncate"),
     *rows(Windows, "create", "save", "create_private", "overwrite", "mkdir"),
     *(Row(kind, "overwrite", "rotate") for kind in (Windows, Linux, Mac)),
