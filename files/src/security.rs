@@ -4,6 +4,8 @@
 //! one to hand down. Until then it has what the folders above it hand down now, and where nobody has ever set a list, everyone may do everything
 //! that the share allows. So a list on an old folder holds for all that lies in it, and a new file is never open for longer than its folder.
 //!
+//! A mode becomes a list too, and so does that of a file which belongs to another user of the host.
+//!
 //! That holds with Windows permissions. `unix` and `posix` have the rules for Unix permissions, and `check` chooses between the two.
 //! `model` translates between modes and ACLs.
 
@@ -31,6 +33,7 @@ mod standing;
 #[cfg(test)]
 mod tests;
 mod unix;
+mod unix_marks;
 
 pub(crate) use check::for_samba;
 pub(crate) use descriptor::Descriptor;

@@ -108,8 +108,6 @@ pub struct Slot {
     state: watch::Sender<State>,
     probes: Threads,
     findings: Arc<Mutex<answer::Findings>>,
-    /// Names a private file in the folder. Without the key `permissions`, the share exposes it.
-    ignored_permissions: Mutex<Option<String>>,
     /// None until the supervisor has compared the folder with those of the other shares.
     reach: Mutex<Option<Arc<storage::Reach>>>,
     storage: Mutex<Option<storage::Storage>>,
@@ -246,7 +244,6 @@ impl Slot {
             state: watch::Sender::new(State { undecided: true, problems, ..State::default() }),
             probes: Threads::new(PROBES_MAX),
             findings: Arc::default(),
-            ignored_permissions: Mutex::default(),
             reach: Mutex::default(),
             storage: Mutex::default(),
             write_cache: Mutex::default(),

@@ -157,19 +157,19 @@ impl Open {
             return Box::pin(self.set_unix_rights(caller, parts, new)).await;
         }
         let stays = if parts.contains(SecurityInformation::OWNER) { self.owner_that_stays(caller, &new).await? } else { None };
-        let sets_x = self.is_posix && self.kind() == storage::Kind::File;
+        let is_of_nfs = self.is_posix;
+        let config = self.share.config();
         let set = move |handle: &Handle| {
+            let above = handle.above_now()?;
             handle.change_extra(Extra::SecurityDescriptor, |kept| {
-                let mut kept = Descriptor::kept(&kept);
+                let mut kept = Descriptor::to_change(&kept, &config, &above, handle.file_kind());
                 if stays.is_some_and(|owner| !kept.is_owned_by(&owner)) {
                     // Another user has become the owner meanwhile.
                     return Err(storage::Error::AccessDenied);
                 }
                 kept.set(parts, new).ok_or(storage::Error::DescriptorTooLarge)?;
-                if sets_x {
-                    // An NFS client's ACL says who may execute the file, so no earlier mode hides
-                    // that.
-                    kept.note_x_of(0o111, storage::Kind::File);
+                if is_of_nfs {
+                    kept.mark_as_set_over_nfs(handle.file_kind());
                 }
                 Ok(kept.to_keep())
             })

@@ -139,7 +139,7 @@ impl Inode {
         self.run(caller, Cost::Short, move |inode, token| inode.check_setting(token, new)).await?;
         if let Entry::Special(link) = &self.entry {
             let (volume, changed) = (self.share.volume.clone(), Arc::clone(link));
-            let change = self.share.change_on_host(&caller.token, link, new.owners())?;
+            let change = self.share.change_on_host(&caller.token, link, new.owners());
             let set = move || volume.change_special(&changed, &change, new.times()).and_then(|()| volume.sync_special(&changed));
             return self.change_in_folder(caller, link.parent, set).await;
         }
@@ -155,16 +155,15 @@ impl Inode {
     fn check_setting(&self, token: &Token, new: NewAttributes) -> Result<()> {
         let allowed = self.allowed(token)?;
         let entry = self.named_for_checks();
-        let (owner, ..) = match entry {
-            Named::File(handle) => self.share.owners_and_mode(handle, &self.above()?)?,
-            Named::Special(link) => self.share.owners_and_mode_of_special(link),
+        let is_owner = match entry {
+            Named::File(handle) => self.share.acts_as_owner_of(token, handle, allowed)?,
+            Named::Special(link) => self.share.acts_as_owner_of_special(token, link)?,
         };
-        let is_owner = self.share.acts_as_owner(token, owner)?;
         match entry {
             // The user may not traverse the folders above the share, or the file is in another user's recycle bin.
-            Named::File(_) if allowed.is_empty() && is_owner.is_some() => return Err(FileError::AccessDenied.into()),
+            Named::File(_) if allowed.is_empty() && self.share.volume.is_unix() => return Err(FileError::AccessDenied.into()),
             Named::File(handle) => self.share.check_owner_change(token, handle, allowed, new.owners())?,
-            Named::Special(link) if is_owner.is_some() => self.share.check_unix_change(token, link.owners, new.owners())?,
+            Named::Special(link) if is_owner.is_some() => self.share.check_special_change(token, link, new.owners())?,
             Named::Special(_) => return self.check_removable(token),
         }
         let times = || [new.accessed, new.written].into_iter().flatten();

@@ -229,7 +229,7 @@ impl Inode {
             }
             Named::File(handle) => handle.check_move(&path),
             // With fs.protected_hardlinks, only its owner may link to a special file.
-            Named::Special(special) if is_link && self.share.acts_as_owner(token, special.owners.0)? == Some(false) => {
+            Named::Special(special) if is_link && self.share.acts_as_owner_of_special(token, special)? == Some(false) => {
                 Err(FileError::AccessDenied)
             }
             Named::Special(_) => self.share.volume.check_length(&path),

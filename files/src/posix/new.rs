@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use identity::Token;
-use storage::{Case, Extra, Link, NewSpecial, Object, SmbPath, Special, UnixRights};
+use storage::{Case, Link, NewSpecial, Object, SmbPath, Special};
 use tenure_boxed::boxed;
 
 use super::{FileType, Inode};
@@ -21,12 +21,13 @@ impl Inode {
     /// program.
     #[boxed]
     pub async fn mode_for_new(&self, caller: &mut Caller<'_>, new: FileType, mode: Option<u32>, umask: u32) -> Result<Option<u32>> {
-        let depends_on_folder =
-            |mode: &u32| self.share.volume.is_unix() && (mode & umask != 0 || matches!(new, FileType::Special(_)));
-        let Some(mode) = mode.filter(depends_on_folder) else { return Ok(mode.map(|mode| mode & !umask)) };
+        let Some(mode) = mode else { return Ok(None) };
+        let depends_on_folder = mode & umask != 0 || self.share.volume.is_unix() && matches!(new, FileType::Special(_));
+        if !depends_on_folder {
+            return Ok(Some(mode));
+        }
         self.run(caller, Cost::Short, move |folder, _| {
-            let rights = UnixRights::decode(&folder.handle()?.extra(Extra::SecurityDescriptor)?);
-            Ok(Some(folder.share.mode_after_umask(&rights, new, mode, umask)))
+            Ok(Some(folder.share.mode_after_umask(&folder.handle()?.with_above()?, new, mode, umask)?))
         })
         .await
     }

@@ -89,10 +89,10 @@ impl Share {
         } else if inode.check_removable(token).is_ok() {
             AccessMask::FILE_ALL
         } else {
-            match self.acts_as_owner(token, special.owners.0)? {
+            match self.acts_as_owner_of_special(token, special)? {
                 Some(true) => AccessMask::FILE_ALL.difference(AccessMask::DELETE),
-                Some(false) => reading,
-                None => reading & inode.allowed(token)?,
+                Some(false) if self.volume.is_unix() => reading,
+                Some(false) | None => reading & inode.allowed(token)?,
             }
         };
         Ok(rights & self.config().allows(token))

@@ -5,6 +5,7 @@ use lease::FileId;
 use storage::Error::AccessDenied;
 use storage::{Extra, Handle, Kind, Named, SmbPath, UnixRights};
 
+use super::model::CONTROL;
 use super::{Descriptor, file};
 use crate::share::Share;
 use crate::terms::AccessMask;
@@ -39,11 +40,20 @@ impl Share {
             Some(actor) => actor.allowed(&UnixRights::decode(&own[0]), above) | Share::rights_in_own_bin(handle, above)?,
             None if self.is_trusted_root(token) => AccessMask::FILE_ALL,
             None if !file::traverses(token, self.on_the_way(above)) => AccessMask::empty(),
-            None => {
-                file::allowed(&self.config(), token, &own[0], handle.file_kind(), above) | Share::rights_in_own_bin(handle, above)?
-            }
+            None => self.allowed_by_acl(token, &own[0], handle.file_kind(), above) | Share::rights_in_own_bin(handle, above)?,
         };
         self.bounded_by_today(token, handle, allowed)
+    }
+
+    /// The top of a share inside another gets the protection of a volume's top folder.
+    fn allowed_by_acl(&self, token: &Token, own: &[u8], kind: Kind, above: &[Vec<u8>]) -> AccessMask {
+        let allowed = file::allowed(&self.config(), token, own, kind, above);
+        let is_open_top = !above.is_empty() && above.len() == self.view.top.len() && file::has_default_acl(own, above);
+        if is_open_top && !token.is(Descriptor::kept(own).owner_or_default()) && !token.is_administrator() {
+            allowed.difference(CONTROL)
+        } else {
+            allowed
+        }
     }
 
     /// True for root of an NFS client, unless the export squashes it. No ACL binds that user.
@@ -91,7 +101,7 @@ impl Share {
     /// The whole descriptor of an open file.
     pub(crate) fn descriptor(&self, token: &Token, handle: &Handle) -> storage::Result<Descriptor> {
         match self.actor(token)? {
-            Some(actor) => Ok(self.unix_descriptor(&actor, &unix_rights(handle)?)),
+            Some(actor) => Ok(self.unix_descriptor(&actor, &unix_rights(handle)?).without_dormant_entries()),
             None => file::keeps(&self.config(), handle),
         }
     }
@@ -107,10 +117,12 @@ impl Share {
         require(actor.may_unlink(&above, rights.uid) || Share::rights_in_own_bin(handle, &above)?.contains(AccessMask::DELETE))
     }
 
-    /// Fails if the host's permissions keep a user from moving a file to another folder.
+    /// Fails if a folder's mode keeps a user from moving it to another folder.
     pub(crate) fn check_move(&self, token: &Token, handle: &Handle) -> storage::Result<()> {
-        let Some(actor) = self.actor(token)? else { return Ok(()) };
-        require(actor.may_move(&unix_rights(handle)?))
+        require(match self.actor(token)? {
+            Some(actor) => actor.may_move(&unix_rights(handle)?),
+            None => self.is_trusted_root(token) || token.is_administrator() || file::may_move(&self.config(), token, handle)?,
+        })
     }
 
     /// Fails unless a user may make a hard link to a file, in the folder with this id. `opened` has the rights of the client's open.
@@ -158,7 +170,7 @@ impl Share {
 pub(crate) fn for_samba(share: &crate::rules::ShareSpec, handle: &Handle) -> storage::Result<Vec<u8>> {
     if handle.volume().is_unix() {
         return Ok(super::unix::stored(&unix_rights(handle)?, share.unix.lists_only)
-            .map(|list| list.to_export())
+            .map(|list| list.without_dormant_entries().to_export())
             .unwrap_or_default());
     }
     let above = handle.above_now()?;

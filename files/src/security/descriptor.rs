@@ -1,8 +1,10 @@
 //! Security descriptors as they are sent and kept (MS-DTYP 2.4.6).
 
 use identity::sid::{self, ADMINISTRATORS};
+use storage::UnixRights;
 
 use super::list::{self, Entry, INHERIT_ONLY, LABEL, entries};
+use super::unix_marks::UnixMarks;
 use crate::terms::SecurityInformation;
 
 /// SE_SELF_RELATIVE: what the offsets lead to follows behind.
@@ -40,6 +42,7 @@ const HEADER_LENGTH: usize = 20;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Descriptor {
     pub(super) control: u16,
+    pub(super) marks: UnixMarks,
     pub(super) owner: Vec<u8>,
     pub(super) group: Vec<u8>,
     pub(super) system: Vec<u8>,
@@ -47,8 +50,13 @@ pub(crate) struct Descriptor {
 }
 
 impl Descriptor {
-    /// What is kept with a file. What nobody can read says that nobody may do anything, and administrators set it right.
+    /// The descriptor that a volume gives for a file.
     pub(crate) fn kept(bytes: &[u8]) -> Descriptor {
+        UnixRights::of_host_user(bytes).map_or_else(|| Descriptor::stored(bytes), |rights| Descriptor::of_host_user(&rights))
+    }
+
+    /// A stored descriptor. A damaged one admits nobody, until an administrator sets it right.
+    pub(super) fn stored(bytes: &[u8]) -> Descriptor {
         if bytes.is_empty() {
             return Descriptor::default();
         }
@@ -65,6 +73,7 @@ impl Descriptor {
     pub(crate) fn asked(bytes: &[u8]) -> Option<Descriptor> {
         let mut asked = Descriptor::decode(bytes)?;
         asked.control &= !OWN_FLAGS;
+        asked.marks = UnixMarks::empty();
         let control = u16::from_le_bytes(*bytes.get(2..)?.first_chunk()?);
         if control & DACL_AUTO_INHERIT_REQ == 0 {
             asked.control &= !DACL_AUTO_INHERITED;
@@ -85,7 +94,7 @@ impl Descriptor {
     /// Reads a self-relative descriptor; none if it is not one.
     fn decode(bytes: &[u8]) -> Option<Descriptor> {
         let header = bytes.first_chunk::<HEADER_LENGTH>()?;
-        let [1, _, control_low, control_high, offsets @ ..] = header else { return None };
+        let [1, marks, control_low, control_high, offsets @ ..] = header else { return None };
         let control = u16::from_le_bytes([*control_low, *control_high]);
         if control & SELF_RELATIVE == 0 {
             return None;
@@ -96,6 +105,7 @@ impl Descriptor {
         let present = |flag, offset| if control & flag == 0 { [0; 4] } else { offset };
         Some(Descriptor {
             control: control & (DACL_FLAGS | SACL_FLAGS | OWN_FLAGS),
+            marks: UnixMarks::from_bits_truncate(*marks).difference(UnixMarks::OF_HOST_USER),
             owner: part(bytes, *owner, whole_sid)?,
             group: part(bytes, *group, whole_sid)?,
             system: part(bytes, present(SACL_PRESENT, *system), list::decode)?,
@@ -157,6 +167,7 @@ impl Descriptor {
         }
         if parts.contains(SecurityInformation::DACL) {
             self.control |= DACL_PRESENT;
+            self.marks = from.marks;
         }
         Some(())
     }
@@ -164,6 +175,7 @@ impl Descriptor {
     /// All of it, to be kept with a file.
     pub(crate) fn to_keep(&self) -> Vec<u8> {
         let mut bytes = self.to_export();
+        bytes[1] = self.marks.difference(UnixMarks::OF_HOST_USER).bits();
         bytes[2] |= (self.control & OWN_FLAGS).to_le_bytes()[0];
         bytes
     }
@@ -177,10 +189,14 @@ impl Descriptor {
         self.control & MODE_LIMITS_X != 0
     }
 
-    /// True if a stored descriptor has [`MODE_LIMITS_X`]. Each open asks that of every folder above
-    /// it.
-    pub(super) fn mode_limits_x_in(stored: &[u8]) -> bool {
-        stored.get(2).is_some_and(|control| u16::from(*control) & MODE_LIMITS_X != 0)
+    /// False if a descriptor in these bytes surely lacks [`MODE_LIMITS_X`]. Each open asks that of
+    /// every folder above it.
+    pub(super) fn may_limit_x(bytes: &[u8]) -> bool {
+        match bytes {
+            [] => false,
+            [1, _, control, ..] => u16::from(*control) & MODE_LIMITS_X != 0,
+            _ => true,
+        }
     }
 
     /// True if it marks a recycle bin.

@@ -6,39 +6,85 @@ use storage::{Extra, Handle, Kind};
 
 use super::descriptor::{DACL_PRESENT, Descriptor};
 use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT};
+use super::model::CONTROL;
+use super::unix_marks::UnixMarks;
 use crate::config::ShareConfig;
 use crate::terms::AccessMask;
 
 /// A user's rights to a file. `own` is its stored descriptor, and `above` has those of its folders.
 pub(crate) fn allowed(share: &ShareConfig, token: &Token, own: &[u8], kind: Kind, above: &[Vec<u8>]) -> AccessMask {
-    let mut allowed = Descriptor::kept(own).completed(share, above, kind).allows(token);
-    if !above.is_empty() && !allowed.contains(AccessMask::DELETE | AccessMask::READ_ATTRIBUTES) {
-        // Who may delete what is in the folder may delete the file, and who may list it sees its attributes anyhow.
-        let folder = allowed_in(share, token, above);
-        allowed.set(AccessMask::DELETE, allowed.contains(AccessMask::DELETE) || folder.contains(AccessMask::DELETE_CHILD));
-        let sees = allowed.contains(AccessMask::READ_ATTRIBUTES) || folder.contains(AccessMask::READ_DATA);
-        allowed.set(AccessMask::READ_ATTRIBUTES, sees);
+    let own = Descriptor::kept(own).completed(share, above, kind);
+    let mut allowed = by_own_acl(share, token, &own, above);
+    let Some(folder) = above.last().map(|folder| Descriptor::kept(folder)) else { return allowed };
+    let folder_decides = own.has_unix_rules() || folder.has_unix_rules();
+    if !folder_decides && allowed.contains(AccessMask::DELETE | AccessMask::READ_ATTRIBUTES) {
+        return allowed;
+    }
+    let in_folder = allowed_in(share, token, above);
+    // Windows' "Modify" lacks DELETE_CHILD, and leaves deletions to the ACLs of the children.
+    let writes_folder = in_folder.intersects(AccessMask::WRITE_DATA | right_to_add(kind));
+    let deletes =
+        in_folder.contains(AccessMask::DELETE_CHILD) || allowed.contains(AccessMask::DELETE) && (writes_folder || !folder_decides);
+    allowed.set(AccessMask::DELETE, deletes && passes_sticky(token, &folder, &own));
+    // A user who may list the folder sees the file's attributes there.
+    if in_folder.contains(AccessMask::READ_DATA) {
+        allowed.insert(AccessMask::READ_ATTRIBUTES);
     }
     allowed
 }
 
+/// False if the folder's sticky bit keeps a user from taking the name of this entry.
+pub(super) fn passes_sticky(token: &Token, folder: &Descriptor, entry: &Descriptor) -> bool {
+    !folder.marks.contains(UnixMarks::STICKY) || token.is(folder.owner_or_default()) || token.is(entry.owner_or_default())
+}
+
+/// The rights that a file's complete descriptor gives, unless a folder above protects the file.
+fn by_own_acl(share: &ShareConfig, token: &Token, own: &Descriptor, above: &[Vec<u8>]) -> AccessMask {
+    if closing_folder(share, token, own, above).is_some() { AccessMask::empty() } else { own.allows(token) }
+}
+
+/// The index of the folder whose Windows ACL keeps a user from a file with Unix rules.
+///
+/// Windows lets everybody traverse a folder, but a mode such as 0644 relies on the folders above.
+/// Those with a mode have their own check. So the nearest one without a mode has to admit the user.
+pub(super) fn closing_folder(share: &ShareConfig, token: &Token, own: &Descriptor, above: &[Vec<u8>]) -> Option<usize> {
+    if !own.has_unix_rules() || token.is(&own.owner) {
+        return None;
+    }
+    let nearest = above.iter().rposition(|folder| !Descriptor::kept(folder).has_unix_rules())?;
+    let admits = allowed_in(share, token, &above[..=nearest]).intersects(AccessMask::EXECUTE | AccessMask::READ_DATA);
+    if admits { None } else { Some(nearest) }
+}
+
 /// The rights that a file which was just opened gives by itself.
 pub(super) fn own(share: &ShareConfig, token: &Token, handle: &Handle) -> storage::Result<AccessMask> {
-    Ok(Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?)
-        .completed(share, handle.above(), handle.file_kind())
-        .allows(token))
+    let own = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?).completed(share, handle.above(), handle.file_kind());
+    Ok(by_own_acl(share, token, &own, handle.above()))
 }
 
 /// All that he may do with the last of these folders: what each keeps, from the root of the share on.
 pub(crate) fn allowed_in(share: &ShareConfig, token: &Token, folders: &[Vec<u8>]) -> AccessMask {
     let (own, above) = folders.split_last().map_or((Descriptor::default(), folders), |(own, above)| (Descriptor::kept(own), above));
-    own.completed(share, above, Kind::Directory).allows(token)
+    by_own_acl(share, token, &own.completed(share, above, Kind::Directory), above)
 }
 
-/// Whether he may make such a file in the last of these folders, or put one there: FILE_ADD_FILE and FILE_ADD_SUBDIRECTORY.
+/// FILE_ADD_FILE or FILE_ADD_SUBDIRECTORY.
+fn right_to_add(kind: Kind) -> AccessMask {
+    if kind == Kind::Directory { AccessMask::APPEND_DATA } else { AccessMask::WRITE_DATA }
+}
+
+/// True if a user may make such a file in the last of these folders, or put one there.
 pub(crate) fn may_add(share: &ShareConfig, token: &Token, folders: &[Vec<u8>], kind: Kind) -> bool {
-    let needed = if kind == Kind::Directory { AccessMask::APPEND_DATA } else { AccessMask::WRITE_DATA };
-    allowed_in(share, token, folders).contains(needed)
+    allowed_in(share, token, folders).contains(right_to_add(kind))
+}
+
+/// True if a user may move a file to another folder. In Unix that changes a folder's entry `..`.
+pub(super) fn may_move(share: &ShareConfig, token: &Token, handle: &Handle) -> storage::Result<bool> {
+    if handle.file_kind() != Kind::Directory {
+        return Ok(true);
+    }
+    let own = keeps(share, handle)?;
+    Ok(!own.has_unix_rules() || own.grants(token).contains(AccessMask::WRITE_DATA))
 }
 
 /// True if a user may give a file one more name. Like Linux and Windows, it takes the rights to read and to write.
@@ -57,8 +103,11 @@ pub(super) fn may_link(
         return Ok(true);
     }
     let own = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?);
-    let (escapes, own) = (leaves_folder && !own.has_list(), own.completed(share, &handle.above_now()?, handle.file_kind()));
-    let (allowed, owns) = (own.allows(token), token.is(&own.owner));
+    let escapes = leaves_folder && !own.has_list();
+    let above = handle.above_now()?;
+    let own = own.completed(share, &above, handle.file_kind());
+    let allowed = by_own_acl(share, token, &own, &above);
+    let owns = token.is(&own.owner);
     let changes = opened.intersects(AccessMask::WRITE_DATA | AccessMask::WRITE_ATTRIBUTES | AccessMask::WRITE_DAC);
     let may_escape = allowed.contains(AccessMask::WRITE_DAC) && (owns || changes);
     Ok((owns || allowed.contains(AccessMask::READ_DATA | AccessMask::WRITE_DATA)) && (!escapes || may_escape))
@@ -69,7 +118,7 @@ pub(crate) fn keeps(share: &ShareConfig, handle: &Handle) -> storage::Result<Des
     let own = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?);
     // The folders may have been told something else since it was opened, and it may lie in others.
     let above = if own.has_list() { Vec::new() } else { handle.above_now()? };
-    Ok(own.completed(share, &above, handle.file_kind()))
+    Ok(own.completed(share, &above, handle.file_kind()).without_dormant_entries())
 }
 
 /// Has a file without a list of its own keep what its folders hand down to it, before it gets a name in another folder: as on Windows, who may do
@@ -79,14 +128,28 @@ pub(crate) fn take_along(handle: &Handle) -> storage::Result<()> {
         return Ok(());
     }
     let Some(folder) = said(&handle.above_now()?) else { return Ok(()) };
+    let kind = handle.file_kind();
+    if folder.handed_down(kind, &CREATOR_OWNER, &CREATOR_GROUP).is_none() {
+        return Ok(());
+    }
     handle.change_extra(Extra::SecurityDescriptor, |kept| {
-        let mut own = Descriptor::kept(&kept);
-        let inherited = folder.handed_down(handle.file_kind(), own.owner_or_default(), own.group_or_default());
-        let Some(inherited) = inherited.filter(|_| !own.has_list()) else { return Ok(kept) };
-        own.control |= inherited.control;
-        own.list = inherited.list;
-        Ok(own.to_keep())
+        let own = Descriptor::kept(&kept);
+        match folder.handed_down(kind, own.owner_or_default(), own.group_or_default()) {
+            Some(inherited) if !own.has_list() => Ok(own.inheriting(inherited, kind).to_keep()),
+            Some(_) | None => Ok(own.to_keep()),
+        }
     })
+}
+
+/// The group that the last of these folders gives to its new entries, if it has the setgid bit.
+pub(super) fn group_passed_on(folders: &[Vec<u8>]) -> Option<Vec<u8>> {
+    let folder = Descriptor::kept(folders.last()?);
+    folder.marks.contains(UnixMarks::SETGID).then_some(folder.group)
+}
+
+/// The ACL that the last of these folders passes on to an entry of any creator.
+pub(super) fn passed_on(folders: &[Vec<u8>], kind: Kind) -> Option<Descriptor> {
+    said(folders)?.handed_down(kind, &CREATOR_OWNER, &CREATOR_GROUP)
 }
 
 /// What a new file keeps (MS-DTYP 2.5.3.4): what its maker asks for, and a list if its folder has one to hand down.
@@ -94,6 +157,12 @@ pub(crate) fn of_new(token: &Token, folders: &[Vec<u8>], kind: Kind, asked: Opti
     let mut new = asked.cloned().unwrap_or_default();
     if new.owner.is_empty() {
         new.owner = token.user().as_bytes().to_vec();
+    }
+    if let Some(group) = group_passed_on(folders) {
+        new.marks.set(UnixMarks::SETGID, kind == Kind::Directory);
+        if new.group.is_empty() {
+            new.group = group;
+        }
     }
     if let Some(folder) = said(folders).filter(|_| !new.has_list()) {
         let group = if new.group.is_empty() { &USERS[..] } else { &new.group };
@@ -107,6 +176,11 @@ pub(crate) fn of_new(token: &Token, folders: &[Vec<u8>], kind: Kind, asked: Opti
         new.list = inherited.list;
     }
     new
+}
+
+/// True if no ACL of the file or of a folder above it has replaced the open default.
+pub(super) fn has_default_acl(own: &[u8], above: &[Vec<u8>]) -> bool {
+    !Descriptor::kept(own).has_list() && said(above).is_none()
 }
 
 /// True if a new file has no other ACL than the one that these folders hand down.
@@ -127,7 +201,8 @@ fn said_below(above: Option<&Descriptor>, own: Descriptor) -> Option<Descriptor>
     if own.has_list() {
         return Some(own).filter(|own| !own.is_of_bin());
     }
-    above?.handed_down(Kind::Directory, own.owner_or_default(), own.group_or_default())
+    let inherited = above?.handed_down(Kind::Directory, own.owner_or_default(), own.group_or_default())?;
+    Some(own.with_owners().inheriting(inherited, Kind::Directory))
 }
 
 /// The stored descriptors of nested folders, each with the ACL that it inherits. A copy of such a
@@ -135,15 +210,21 @@ fn said_below(above: Option<&Descriptor>, own: Descriptor) -> Option<Descriptor>
 pub(crate) fn with_inherited_acls(folders: &[Vec<u8>]) -> Vec<Vec<u8>> {
     let complete = |above: &mut Option<Descriptor>, own: &Vec<u8>| {
         *above = said_below(above.as_ref(), Descriptor::kept(own));
-        Some(above.as_ref().map_or_else(|| own.clone(), Descriptor::to_keep))
+        let kept = Descriptor::kept(own);
+        Some(match above {
+            Some(folder) => folder.to_keep(),
+            None if kept.is_of_host_user() => kept.completed_for(false, &[], Kind::Directory).to_keep(),
+            None => own.clone(),
+        })
     };
     folders.iter().scan(None, complete).collect()
 }
 
 /// False if the mode of one of these folders keeps the user from traversing it.
 pub(super) fn traverses(token: &Token, folders: &[Vec<u8>]) -> bool {
-    let mut limited = folders.iter().filter(|folder| Descriptor::mode_limits_x_in(folder));
-    limited.all(|folder| Descriptor::kept(folder).grants(token).contains(AccessMask::EXECUTE))
+    let candidates = folders.iter().filter(|folder| Descriptor::may_limit_x(folder));
+    let mut limited = candidates.map(|folder| Descriptor::kept(folder)).filter(Descriptor::mode_limits_x);
+    limited.all(|folder| folder.grants(token).contains(AccessMask::EXECUTE))
 }
 
 impl Descriptor {
@@ -162,15 +243,35 @@ impl Descriptor {
     }
 
     /// With all that it does not say itself: from the folders above, or as it is where nobody has said anything.
-    pub(super) fn completed(mut self, share: &ShareConfig, above: &[Vec<u8>], kind: Kind) -> Descriptor {
+    pub(super) fn completed(self, share: &ShareConfig, above: &[Vec<u8>], kind: Kind) -> Descriptor {
+        self.completed_for(share.anonymous, above, kind)
+    }
+
+    fn completed_for(mut self, has_guests: bool, above: &[Vec<u8>], kind: Kind) -> Descriptor {
         self = self.with_owners();
-        if !self.has_list() {
-            let inherited = said(above).and_then(|folder| folder.handed_down(kind, &self.owner, &self.group));
-            let Descriptor { control, list, .. } = inherited.unwrap_or_else(|| open(share, kind, (&self.owner, &self.group)));
-            self.control |= control;
-            self.list = list;
+        if self.has_list() {
+            return self;
         }
+        let inherited = said(above).and_then(|folder| folder.handed_down(kind, &self.owner, &self.group));
+        let inherited = inherited.unwrap_or_else(|| open(&self, kind, has_guests, above.is_empty()));
+        self.inheriting(inherited, kind)
+    }
+
+    /// Gives a file without an ACL the one that it inherits, as far as a host user's mode allows.
+    fn inheriting(mut self, inherited: Descriptor, kind: Kind) -> Descriptor {
+        if self.is_of_host_user() {
+            return self.within_acl(&inherited, kind);
+        }
+        self.control |= inherited.control;
+        self.list = inherited.list;
         self
+    }
+
+    /// The descriptor that a change starts from. A stored descriptor without an ACL does not count
+    /// for a host user's file, so such a file gets its whole ACL.
+    pub(crate) fn to_change(kept: &[u8], share: &ShareConfig, above: &[Vec<u8>], kind: Kind) -> Descriptor {
+        let own = Descriptor::kept(kept);
+        if own.is_of_host_user() { own.completed(share, above, kind) } else { own }
     }
 }
 
@@ -179,19 +280,28 @@ impl Descriptor {
 /// Owner and group have entries of their own, as with Samba, though they are part of everyone: a Linux client that makes a mode of the list (`cifsacl`)
 /// looks for each of the three, and lets nobody do for whom it finds nothing. What is made in a folder gets the same, should a client set the list
 /// that it was shown.
-fn open(share: &ShareConfig, kind: Kind, (owner, group): (&[u8], &[u8])) -> Descriptor {
+///
+/// Only its owner may change the ACL of the top folder, or any user could lock all others out.
+fn open(file: &Descriptor, kind: Kind, has_guests: bool, is_top: bool) -> Descriptor {
     let all = |sid, flags| Entry::allowed(sid, AccessMask::FILE_ALL, flags);
     let below = OBJECT_INHERIT | CONTAINER_INHERIT;
-    let anonymous = share.anonymous.then_some(&ANONYMOUS[..]);
-    let everyone = [&EVERYONE[..]].into_iter().chain(anonymous);
-    let list = match kind {
-        Kind::File => list_of([owner, group].into_iter().chain(everyone).map(|sid| all(sid, 0))),
-        Kind::Directory => {
-            let creators = [&CREATOR_OWNER[..], &CREATOR_GROUP].map(|sid| all(sid, below | INHERIT_ONLY));
-            let own = [owner, group].map(|sid| all(sid, 0)).into_iter().chain(creators);
-            list_of(own.chain(everyone.map(|sid| all(sid, below))))
+    let everyone = [&EVERYONE[..]].into_iter().chain(has_guests.then_some(&ANONYMOUS[..]));
+    let creators = [&CREATOR_OWNER[..], &CREATOR_GROUP].into_iter();
+    let mut list = vec![all(&file.owner, 0)];
+    match kind {
+        Kind::File => list.extend([&file.group[..]].into_iter().chain(everyone).map(|sid| all(sid, 0))),
+        Kind::Directory if is_top => {
+            let users = [&file.group[..]].into_iter().chain(everyone.clone());
+            list.extend(users.map(|sid| Entry::allowed(sid, AccessMask::FILE_ALL.difference(CONTROL), 0)));
+            list.extend(creators.chain(everyone).map(|sid| all(sid, below | INHERIT_ONLY)));
         }
-    };
+        Kind::Directory => {
+            list.push(all(&file.group, 0));
+            list.extend(creators.map(|sid| all(sid, below | INHERIT_ONLY)));
+            list.extend(everyone.map(|sid| all(sid, below)));
+        }
+    }
+    let list = list_of(list);
     Descriptor { control: DACL_PRESENT, list, ..Descriptor::default() }
 }
 

@@ -61,6 +61,16 @@ impl Share {
         Ok(self.actor(token)?.map(|actor| [0, uid].contains(&actor.uid)))
     }
 
+    /// Like [`acts_as_owner`](Share::acts_as_owner), for a user with these rights to a file. None
+    /// if a Windows ACL alone decides. It blocks.
+    pub(crate) fn acts_as_owner_of(&self, token: &Token, handle: &Handle, allowed: AccessMask) -> storage::Result<Option<bool>> {
+        if self.volume.is_unix() {
+            return self.acts_as_owner(token, unix_rights(handle)?.uid);
+        }
+        let has_unix_rules = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?).has_unix_rules();
+        Ok(has_unix_rules.then_some(allowed.contains(AccessMask::WRITE_DAC)))
+    }
+
     /// Fails unless the kernel would let a user make this change to a file of these owners.
     pub(crate) fn check_unix_change(&self, token: &Token, (uid, gid): (u32, u32), change: OwnerChange) -> Result<()> {
         let actor = self.actor(token)?.ok_or(Error::NotPrivileged)?;
@@ -85,7 +95,15 @@ impl Share {
         needed.set(AccessMask::WRITE_DAC, change.mode.is_some());
         needed.set(AccessMask::WRITE_OWNER, change.uid.is_some() || change.gid.is_some());
         let may_assign = change.uid.is_none_or(|uid| token.may_assign(&self.sid_for(UnixId::User(uid))));
-        if allowed.contains(needed) && may_assign { Ok(()) } else { Err(Error::NotPrivileged) }
+        let may_join = match change.gid {
+            Some(gid) if !token.gids().contains(&gid) => {
+                let group = self.sid_for(UnixId::Group(gid));
+                let present = Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?).with_owners();
+                token.may_assign(&group) || self.owners_in(&present).1 == gid
+            }
+            Some(_) | None => true,
+        };
+        if allowed.contains(needed) && may_assign && may_join { Ok(()) } else { Err(Error::NotPrivileged) }
     }
 
     /// Makes a change that has been checked. It blocks.
@@ -104,11 +122,12 @@ impl Share {
         }
         let above = handle.above_now()?;
         handle.change_extra(Extra::SecurityDescriptor, |kept| {
-            let mut own = Descriptor::kept(&kept).with_owners();
+            let mut own = Descriptor::to_change(&kept, &self.config(), &above, handle.kind()).with_owners();
             let owner = uid.map_or_else(|| own.owner.clone(), |uid| self.sid_for(UnixId::User(uid)));
             let group = gid.map_or_else(|| own.group.clone(), |gid| self.sid_for(UnixId::Group(gid)));
             own = own.chown(owner, group).ok_or(DescriptorTooLarge)?;
             if let Some(mode) = mode {
+                let mode = if token.may_assign(&own.group) { mode } else { mode & !SETGID };
                 own = own.completed(&self.config(), &above, handle.kind()).chmod(mode, handle.kind()).ok_or(DescriptorTooLarge)?;
             }
             Ok(own.to_keep())

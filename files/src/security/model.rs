@@ -8,6 +8,8 @@
 //! | --- | --- |
 //! | `bits` | three bits of a mode to rights, and back |
 //! | `acl` | chmod, chown and the mode of a new file to changes of an ACL |
+//! | `mask` | the group's bits of a mode to a limit for named users and groups |
+//! | `host_user` | the mode of a host user's file to a limit for the ACL that it inherits |
 //! | `to_host` | an ACL to the host's POSIX ACLs |
 //! | `from_host` | the host's mode and POSIX ACLs to an ACL |
 //! | `linux` | the ACLs of Linux' SMB client to the chmod or chown that it means |
@@ -15,13 +17,16 @@
 mod acl;
 mod bits;
 mod from_host;
+mod host_user;
 mod linux;
+mod mask;
 #[cfg(test)]
 mod tests;
 mod to_host;
 
-pub(super) use self::acl::limits_inheritance;
-pub(super) use self::bits::{EXECUTE, NEED_READ, NEED_WRITE, READ, SETGID, SETUID, WRITE, bits_needed, kind_of, mask_of};
+pub(super) use self::bits::{
+    CONTROL, EXECUTE, NEED_READ, NEED_WRITE, READ, SETGID, SETUID, STICKY, WRITE, bits_needed, kind_of, mask_of,
+};
 pub(super) use self::from_host::{Rendering, acl_of_host, mode_below};
 pub(crate) use self::linux::LinuxChmod;
 pub(super) use self::to_host::{HostFile, acls_for_chmod, withheld_bits};

@@ -7,7 +7,7 @@ use storage::{Kind, NewFile, UnixChange, UnixRights};
 
 use super::descriptor::{DACL_PROTECTED, Descriptor, SHOWS_NUMBERS};
 use super::mac::UnixNumber;
-use super::model::{HostFile, SETGID, SETUID, limits_inheritance, mode_below};
+use super::model::{HostFile, SETGID, SETUID, STICKY, mode_below};
 use super::unix::{Actor, stored};
 use super::{OwnerChange, file};
 use crate::posix::FileType;
@@ -52,15 +52,11 @@ impl Share {
             let mode = mode.map(|mode| self.without_lent_ids(token, mode, kind));
             return self.unix_new(&actor, &last_of(folders)?, kind, None, OwnerChange { mode, ..OwnerChange::default() });
         }
-        let group = token.gids().first().map(|gid| self.sid_for(UnixId::Group(*gid))).unwrap_or_default();
+        let own_group = || token.gids().first().map(|gid| self.sid_for(UnixId::Group(*gid)));
+        let group = file::group_passed_on(folders).or_else(own_group).unwrap_or_default();
         let mut new = file::of_new(token, folders, kind, Some(&Descriptor { group, ..Descriptor::default() }));
-        match mode {
-            Some(mode) if limits_inheritance(mode) || kind == Kind::Directory && mode & 0o111 != 0o111 => {
-                new = self.inherited_within(new, folders, kind, mode)?;
-            }
-            // The inherited ACL goes before the umask, so that colleagues can write the file.
-            Some(mode) => new.note_x_of(mode, kind),
-            None => {}
+        if let Some(mode) = mode {
+            new = self.inherited_within(new, folders, kind, mode)?;
         }
         Ok(windows_new(&new, folders, kind))
     }
@@ -93,8 +89,15 @@ impl Share {
 
     /// With Windows permissions: gives a new file an ACL of its own, which its mode limits.
     fn inherited_within(&self, new: Descriptor, folders: &[Vec<u8>], kind: Kind, mode: u32) -> storage::Result<Descriptor> {
-        let mut new = new.completed(&self.config(), folders, kind).within_mode(mode, kind).ok_or(DescriptorTooLarge)?;
-        new.control |= DACL_PROTECTED;
+        // As with mkdir(2), the setgid bit comes only from the folder above.
+        let mode = mode & (STICKY | 0o777) | new.special_bits();
+        let new = new.completed(&self.config(), folders, kind);
+        let limited = if file::passed_on(folders, kind).is_some() { new.within_mode(mode, kind) } else { new.chmod(mode, kind) };
+        let mut new = limited.ok_or(DescriptorTooLarge)?;
+        // Explorer would otherwise open a private file up when it propagates a folder's ACL.
+        if mode & 0o644 != 0o644 {
+            new.control |= DACL_PROTECTED;
+        }
         Ok(new)
     }
 
@@ -106,9 +109,21 @@ impl Share {
         if is_refused { Err(crate::Error::NotPrivileged) } else { Ok(()) }
     }
 
-    /// With Unix permissions: the mode to ask for in a folder. Inheritable permissions go before
-    /// the umask (RFC 8275).
-    pub(crate) fn mode_after_umask(&self, folder: &UnixRights, new: FileType, mode: u32, umask: u32) -> u32 {
+    /// The mode to ask for in the last of these folders. Inheritable permissions go before the
+    /// umask (RFC 8275).
+    pub(crate) fn mode_after_umask(&self, folders: &[Vec<u8>], new: FileType, mode: u32, umask: u32) -> storage::Result<u32> {
+        if self.volume.is_unix() {
+            return Ok(self.unix_mode_after_umask(&last_of(folders)?, new, mode, umask));
+        }
+        let inherited = match new {
+            FileType::File => file::passed_on(folders, Kind::File),
+            FileType::Folder => file::passed_on(folders, Kind::Directory),
+            FileType::Special(_) => None,
+        };
+        Ok(mode & !inherited.map_or(umask, |acl| acl.binding_part_of(umask)))
+    }
+
+    fn unix_mode_after_umask(&self, folder: &UnixRights, new: FileType, mode: u32, umask: u32) -> u32 {
         let has_default = !folder.default.0.is_empty();
         let kind = match new {
             FileType::File => Kind::File,

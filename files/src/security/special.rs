@@ -1,17 +1,16 @@
 //! The owners of special files, and the rights to them.
 //!
 //! A special file can store no ACL. With Windows permissions it has the ACL that its folder hands
-//! down. It also has an owner and a mode on the host, if the node may change a file's owner.
+//! down, and an owner and a mode besides.
 
 use identity::Token;
 use identity::unix::{NOBODY, UnixId};
 use storage::{Kind, Special, SpecialKind, UnixChange, UnixRights};
 
-use super::model::{READ, WRITE};
+use super::model::{EXECUTE, READ, WRITE};
 use super::{Descriptor, OwnerChange, file};
 use crate::error::{Error, Result};
 use crate::share::Share;
-use crate::shares::may_chown;
 use crate::terms::AccessMask;
 
 fn rights_on_host(special: &Special) -> UnixRights {
@@ -19,17 +18,6 @@ fn rights_on_host(special: &Special) -> UnixRights {
 }
 
 impl Share {
-    /// True if special files get their creators as owners on the host.
-    pub(crate) fn keeps_special_owners(&self) -> bool {
-        self.volume.is_unix() || may_chown() && !self.volume.mount().ignores_owners()
-    }
-
-    /// True if the owner and the mode on the host count. With Windows permissions they do not for a
-    /// file of the node's user, because older releases have made all special files so.
-    fn has_own_owner(&self, special: &Special) -> bool {
-        self.volume.is_unix() || self.keeps_special_owners() && special.owners.0 != 0
-    }
-
     /// The owners of a new special file below these folders. Without them it belongs to the node's
     /// user.
     pub(crate) fn new_special_owners(&self, token: &Token, folders: &[Vec<u8>]) -> storage::Result<Option<(u32, u32)>> {
@@ -37,26 +25,48 @@ impl Share {
             let rights = self.new_file(token, folders, Kind::File, None)?.rights;
             return Ok(rights.uid.zip(rights.gid));
         }
-        if !self.keeps_special_owners() {
-            return Ok(None);
+        let gid = match file::group_passed_on(folders) {
+            Some(group) => self.number_of(&group, false),
+            None => token.gids().first().copied().unwrap_or(NOBODY),
+        };
+        Ok(token.uid().map(|uid| (uid, gid)))
+    }
+
+    /// True if a user may do what Unix leaves to the owner of a special file. None if it has no
+    /// owner.
+    pub(crate) fn acts_as_owner_of_special(&self, token: &Token, special: &Special) -> storage::Result<Option<bool>> {
+        if self.volume.is_unix() {
+            return self.acts_as_owner(token, special.owners.0);
         }
-        Ok(token.uid().map(|uid| (uid, token.gids().first().copied().unwrap_or(NOBODY))))
+        Ok(special.has_owner.then_some(self.is_trusted_root(token) || token.uid() == Some(special.owners.0)))
+    }
+
+    /// Fails unless the kernel would let a user make this change to a special file with an owner.
+    pub(crate) fn check_special_change(&self, token: &Token, special: &Special, change: OwnerChange) -> Result<()> {
+        if self.volume.is_unix() {
+            return self.check_unix_change(token, special.owners, change);
+        }
+        let (uid, gid) = special.owners;
+        let stays_own =
+            change.uid.is_none_or(|new| new == uid) && change.gid.is_none_or(|new| new == gid || token.gids().contains(&new));
+        let is_allowed = self.is_trusted_root(token) || token.uid() == Some(uid) && stays_own || change == OwnerChange::default();
+        if is_allowed { Ok(()) } else { Err(Error::NotPrivileged) }
     }
 
     /// The uid, gid and mode that an NFS client sees. A file without an owner shows that of its
     /// folder, because Linux lets only an owner link to a special file.
     pub(crate) fn owners_and_mode_of_special(&self, special: &Special) -> (u32, u32, u32) {
-        if self.has_own_owner(special) {
+        if special.has_owner {
             return (special.owners.0, special.owners.1, special.mode);
         }
         let folder = special.above.last().map(|folder| Descriptor::kept(folder)).unwrap_or_default();
         let (uid, gid) = self.owners_in(&folder.with_owners());
-        (uid, gid, 0o777)
+        (uid, gid, special.mode)
     }
 
     /// With Windows permissions: the descriptor that a special file would store. It has no ACL.
     fn own_descriptor(&self, special: &Special) -> Descriptor {
-        if self.has_own_owner(special) {
+        if special.has_owner {
             Descriptor { owner: self.sid_for(UnixId::User(special.owners.0)), ..Descriptor::default() }
         } else {
             Descriptor::default()
@@ -89,18 +99,21 @@ impl Share {
             return Ok(AccessMask::empty());
         }
         let config = self.config();
-        let mut allowed = file::allowed(&config, token, &self.own_descriptor(special).to_keep(), Kind::File, &special.above);
+        let own = self.own_descriptor(special);
+        let mut allowed = file::allowed(&config, token, &own.to_keep(), Kind::File, &special.above);
         // A user who may change the file's ACL or the folder's could get the right to delete.
         let could_delete = allowed.intersects(AccessMask::DELETE | AccessMask::WRITE_DAC)
             || file::allowed_in(&config, token, &special.above).contains(AccessMask::WRITE_DAC);
-        allowed.set(AccessMask::DELETE, could_delete && self.may_add(token, &special.above, Kind::File)?);
+        let passes_sticky = special.above.last().is_none_or(|folder| file::passes_sticky(token, &Descriptor::kept(folder), &own));
+        allowed.set(AccessMask::DELETE, could_delete && passes_sticky && self.may_add(token, &special.above, Kind::File)?);
         if allowed.contains(AccessMask::DELETE) {
             allowed.insert(AccessMask::READ_ATTRIBUTES);
         }
-        if self.has_own_owner(special) && special.kind != SpecialKind::Symlink {
+        if special.has_owner && special.kind != SpecialKind::Symlink {
             // The data of a pipe or socket never passes through the server, so only its mode
             // protects that.
-            for (bit, rights) in [(READ, AccessMask::READ_DATA), (WRITE, AccessMask::WRITE_DATA | AccessMask::APPEND_DATA)] {
+            let writing = AccessMask::WRITE_DATA | AccessMask::APPEND_DATA | AccessMask::WRITE_ATTRIBUTES;
+            for (bit, rights) in [(READ, AccessMask::READ_DATA), (WRITE, writing), (EXECUTE, AccessMask::EXECUTE)] {
                 if !on_host.permits(token.uid().unwrap_or(NOBODY), token.gids(), bit) {
                     allowed.remove(rights);
                 }
@@ -109,25 +122,20 @@ impl Share {
         Ok(allowed)
     }
 
-    /// The part of a user's change of a special file that the host gets.
+    /// The part of a checked change of a special file that is carried out.
     ///
-    /// With Windows permissions, any user who may delete the file may ask for a change. Only root
-    /// and the owner reach the host with it, and never for a device.
-    pub(crate) fn change_on_host(&self, token: &Token, special: &Special, change: OwnerChange) -> Result<UnixChange> {
+    /// With Windows permissions, a device never changes, and only root gives an owner to a file
+    /// without one.
+    pub(crate) fn change_on_host(&self, token: &Token, special: &Special, change: OwnerChange) -> UnixChange {
         let asked = UnixChange { uid: change.uid, gid: change.gid, mode: change.mode, ..UnixChange::default() };
         if self.volume.is_unix() {
-            return Ok(asked);
+            return asked;
         }
-        // Windows permissions have no setuid, setgid or sticky bit.
-        let on_host = UnixChange { mode: change.mode.map(|mode| mode & 0o777), ..asked };
-        let (uid, gid) = special.owners;
         let is_device = matches!(special.kind, SpecialKind::Character(..) | SpecialKind::Block(..));
-        let is_root = self.is_trusted_root(token);
-        if is_device || !self.keeps_special_owners() || !(is_root || token.uid() == Some(uid)) {
-            return Ok(UnixChange::default());
+        if is_device || !special.has_owner && !self.is_trusted_root(token) {
+            return UnixChange::default();
         }
-        let stays_own =
-            change.uid.is_none_or(|new| new == uid) && change.gid.is_none_or(|new| new == gid || token.gids().contains(&new));
-        if is_root || stays_own { Ok(on_host) } else { Err(Error::NotPrivileged) }
+        // With Windows permissions, only a folder has a setgid or a sticky bit.
+        UnixChange { mode: change.mode.map(|mode| mode & 0o777), ..asked }
     }
 }

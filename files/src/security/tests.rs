@@ -92,7 +92,7 @@ fn a_list_is_kept_in_a_revision_that_every_node_reads() {
 }
 
 /// The mode that a Linux client makes of a descriptor (`cifsacl`): each entry counts for the one of owner, group and everyone whose SID it has, and for
-/// no other. Here all entries allow everything.
+/// no other. Here all entries allow all use of data.
 fn mode(descriptor: &Descriptor) -> u32 {
     let of = |entry: Entry<'_>| match entry.sid {
         sid if sid == descriptor.owner => 0o700,
@@ -101,7 +101,7 @@ fn mode(descriptor: &Descriptor) -> u32 {
         _ => 0,
     };
     entries(&descriptor.list)
-        .inspect(|entry| assert_eq!((entry.kind, entry.mask), (list::ALLOWED, ALL)))
+        .inspect(|entry| assert!(entry.kind == list::ALLOWED && entry.mask.contains(READ | WRITE | EXECUTE)))
         .map(of)
         .fold(0, |mode, of| mode | of)
 }
@@ -237,7 +237,7 @@ fn a_list_on_a_folder_holds_for_what_has_none() {
     let rights_of = |token: &Token, path: &str| rights(token, &volume.open_existing(&at(path)).expect("open"));
     assert_eq!(rights_of(&mary, "a\\b\\old"), ALL);
     assert_eq!(rights_of(&nobody, "a\\b\\old"), AccessMask::empty());
-    assert_eq!(allowed_in(&share(true), &nobody, &[]), ALL);
+    assert_eq!(allowed_in(&share(true), &nobody, &[]), ALL - AccessMask::WRITE_DAC - AccessMask::WRITE_OWNER);
 
     let flags = OBJECT_INHERIT | CONTAINER_INHERIT;
     let only = descriptor("andrew", [Entry::allowed(sid("andrew").as_bytes(), ALL, flags)]);

@@ -1,72 +1,30 @@
-//! Keeps a node from ignoring a folder's permissions in silence, and from promising Unix permissions that it cannot keep.
+//! Keeps a node from serving a share whose permissions are lost, or whose Unix permissions it
+//! cannot keep.
 
 use std::sync::LazyLock;
-use std::time::{Duration, Instant};
 
 use rustix::thread::CapabilitySet;
-use storage::Volume;
-use storage::samba::{SURVEY_ENTRIES_MAX, Survey};
+use storage::{History, Volume};
 
-use super::Slot;
 use crate::rules::{Permissions, ShareSpec};
 
-/// How long the node looks through a folder that was never a share. The command that adds the share waits for it.
-const SURVEY_WITHIN: Duration = Duration::from_secs(3);
-/// How long it looks through a folder that has been a share. That is shorter, because clients wait.
-const QUICK_SURVEY_WITHIN: Duration = Duration::from_millis(200);
-
-/// The inner error says why the node must not serve a share, and the inner value is a warning. It blocks.
-pub(super) fn check(share: &ShareSpec, established: bool) -> storage::Result<Result<Option<String>, String>> {
-    match share.permissions {
-        Some(Permissions::Windows) => Ok(Ok(None)),
-        Some(Permissions::Unix) => match lacking_privilege() {
-            Some(refusal) => Ok(Err(refusal)),
-            None if established => Ok(Ok(None)),
-            None => Volume::keep_creation_time(&share.path).map(|()| Ok(None)),
-        },
-        None if established => {
-            let found = ignored(share, QUICK_SURVEY_WITHIN);
-            Ok(Ok(found.unwrap_or_else(|error| Some(format!("its permissions cannot be read: {error}")))))
-        }
-        None => Ok(ignored(share, SURVEY_WITHIN)?.map_or(Ok(None), Err)),
+/// Says why the node must not serve a share. It blocks.
+pub(super) fn refusal(share: &ShareSpec, established: bool) -> storage::Result<Option<String>> {
+    if History::has_lost_attributes(&share.path)? {
+        return Ok(Some(format!(
+            "its folder has lost its extended attributes, and with them the ACLs that keep files private: restore it with them. \
+             To serve the files without their ACLs, run rm -r {}/.tenure/generation-*",
+            share.path.display()
+        )));
     }
-}
-
-impl Slot {
-    /// The warning that the folder has private files. None once the key `permissions` is set.
-    pub(super) fn ignored_permissions(&self) -> Option<String> {
-        if self.config().permissions.is_some() {
-            return None;
-        }
-        self.ignored_permissions.lock().clone()
+    if share.permissions != Some(Permissions::Unix) {
+        return Ok(None);
     }
-}
-
-impl ShareSpec {
-    /// Says which permissions of its folder the share would ignore without the key `permissions`.
-    /// It blocks until the deadline at most.
-    pub fn ignored_permissions(&self, deadline: Instant) -> storage::Result<Option<String>> {
-        ignored(self, deadline.saturating_duration_since(Instant::now()))
+    let refusal = lacking_privilege();
+    if refusal.is_none() && !established {
+        Volume::keep_creation_time(&share.path)?;
     }
-}
-
-fn ignored(share: &ShareSpec, within: Duration) -> storage::Result<Option<String>> {
-    let (path, snapshots) = (&share.path, share.snapshots.as_ref().map(storage::SnapshotFolder::path));
-    let example = match Survey::without(path, snapshots, within)? {
-        Survey::Nothing => return Ok(None),
-        Survey::Unfinished => {
-            if within > QUICK_SURVEY_WITHIN {
-                tracing::warn!(path = %path.display(), SURVEY_ENTRIES_MAX, "the folder is too large to look at all permissions; set the share's key permissions");
-            }
-            return Ok(None);
-        }
-        Survey::SambaList(path) => format!("{} has an access list of Samba", path.display()),
-        Survey::Closed { path, uid, mode } => format!("{} belongs to uid {uid} and has the mode {mode:04o}", path.display()),
-    };
-    Ok(Some(format!(
-        "{}, which binds no client unless the share says so: set permissions = \"unix\" to obey the host's permissions, or permissions = \"windows\" to ignore them",
-        example.replace(char::is_control, "?")
-    )))
+    Ok(refusal)
 }
 
 /// True if this process can change a file's owner, and still change that file. FUSE daemons look at

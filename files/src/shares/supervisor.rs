@@ -177,7 +177,8 @@ impl Supervisor<'_> {
             self.report(State { established, problems: vec![refusal], ..State::default() });
             return Ok(None);
         }
-        if let Some(refusal) = self.check_permissions(established).await? {
+        let config = self.slot.config();
+        if let Some(refusal) = self.on_path(move |_| permissions::refusal(&config, established)).await? {
             self.report(State { established, problems: vec![refusal], ..State::default() });
             return Ok(None);
         }
@@ -254,14 +255,6 @@ impl Supervisor<'_> {
         let spec = self.slot.config();
         let Some(source) = self.shares.source.get().filter(|_| spec.of_catalog).cloned() else { return Ok(Ok(())) };
         self.on_file_system(move || Ok(source.check_folder(&spec))).await
-    }
-
-    /// Says why the node must not serve the folder with the share's permissions. A folder that has been a share only gets a warning.
-    async fn check_permissions(&mut self, established: bool) -> storage::Result<Option<String>> {
-        let config = self.slot.config();
-        let findings = self.on_path(move |_| permissions::check(&config, established)).await?;
-        *self.slot.ignored_permissions.lock() = findings.clone().ok().flatten();
-        Ok(findings.err())
     }
 
     /// Says so if an older share has files of this one.
@@ -429,8 +422,7 @@ impl Supervisor<'_> {
     }
 
     /// Shows the state to clients and operators, and logs each new problem.
-    fn report(&mut self, mut state: State) {
-        state.problems.extend(self.slot.ignored_permissions().filter(|_| state.served.is_some()));
+    fn report(&mut self, state: State) {
         if !state.undecided || self.begun.elapsed() > QUIET_FOR {
             let how = if state.served.is_some() { "served with a warning" } else { "not served" };
             for problem in state.problems.iter().filter(|problem| !self.logged.contains(problem)) {

@@ -23,7 +23,7 @@ impl Shares {
         let Some(share) = slot.served_now().filter(|_| slot.is_working()) else { return Vec::new() };
         let reviewed = timeout(REVIEW_WITHIN, self.review_share(&share, true)).await;
         let late = reviewed.err().map(|_| "its file system is slow, so tenure doctor may show further warnings later".to_owned());
-        let warnings = slot.registration.warnings.all().into_iter().chain(slot.ignored_permissions());
+        let warnings = slot.registration.warnings.all().into_iter();
         warnings.chain(late.filter(|_| has_keys_to_review(&share))).collect()
     }
 

@@ -25,7 +25,6 @@ use crate::cluster::Term;
 use crate::data::late_errors::LateErrors;
 use crate::error::Result;
 use crate::metadata::bundle::KnownLayouts;
-use crate::metadata::extra::Extra;
 use crate::metadata::identity;
 use crate::metadata::record::Record;
 use crate::metadata::stat::{Kind, Stat};
@@ -289,13 +288,26 @@ impl Volume {
 
     /// The security descriptor that is kept with an open file or folder, or its encoded [`UnixRights`](super::UnixRights).
     pub(super) fn descriptor(&self, file: impl AsFd, id: FileId, kind: Kind, late_errors: &LateErrors) -> Result<Vec<u8>> {
+        self.descriptor_with(file, id, kind, late_errors, None)
+    }
+
+    /// Like [`descriptor`](Volume::descriptor), for a caller that may have just read the file's `facts`.
+    pub(super) fn descriptor_with(
+        &self,
+        file: impl AsFd,
+        id: FileId,
+        kind: Kind,
+        late_errors: &LateErrors,
+        facts: Option<&Statx>,
+    ) -> Result<Vec<u8>> {
         let item = self.cached(id, kind);
         let read = || {
             if let Some(item) = &item {
                 self.sync_once(&file, item)?;
             }
             if !self.is_unix() {
-                return self.extra(&file, id, Extra::SecurityDescriptor);
+                // An item outlives the request, so it must not keep facts from before its promise.
+                return self.windows_descriptor(&file, id, facts.filter(|_| item.is_none()));
             }
             self.refresh_rights(&file, kind, item.as_deref(), late_errors)?;
             Ok(self.unix_rights(&file, id, item.is_some())?.encode())

@@ -8,12 +8,10 @@ mod host_attributes;
 mod import;
 pub(super) mod ntacl;
 mod restore;
-mod survey;
 mod walk;
 
 pub use self::export::ForSamba;
 pub use self::restore::{Backup, FileUser};
-pub use self::survey::{SURVEY_ENTRIES_MAX, Survey};
 pub use self::walk::Visited;
 use crate::volume::Volume;
 

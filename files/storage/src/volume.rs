@@ -19,6 +19,7 @@ use crate::error::{Error, Result};
 use crate::metadata::generation::Generations;
 use crate::metadata::graveyard::Graveyard;
 use crate::metadata::handle_index::HandleIndex;
+use crate::metadata::host_owned::NodeUser;
 use crate::metadata::identity;
 use crate::metadata::record::Records;
 use crate::metadata::unix::HostView;
@@ -67,6 +68,7 @@ struct Inner {
     bare: bool,
     setting: Setting,
     host_view: HostView,
+    node_user: NodeUser,
     /// The attribute with Samba's ACLs, if an operator has named it.
     acl_attribute: OnceLock<String>,
     failed_write_backs: AtomicU64,
@@ -162,6 +164,7 @@ impl Volume {
             (Some((hidden, streams)), records, generations)
         };
         let bare = kept.is_none();
+        let node_user = NodeUser::new(&facts, kept.as_ref().map(|(hidden, _)| hidden))?;
         let (hidden, streams) = match kept {
             Some(kept) => kept,
             None => (root.try_clone()?, root.try_clone()?),
@@ -190,6 +193,7 @@ impl Volume {
             bare,
             setting,
             host_view,
+            node_user,
             acl_attribute: OnceLock::new(),
             failed_write_backs: AtomicU64::new(0),
             was_used: false.into(),
@@ -248,6 +252,10 @@ impl Volume {
 
     pub(super) fn host_view(&self) -> HostView {
         self.0.host_view
+    }
+
+    pub(super) fn node_user(&self) -> NodeUser {
+        self.0.node_user
     }
 
     /// Names the attribute in which Samba has stored its ACLs. Only the first name counts.

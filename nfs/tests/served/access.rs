@@ -95,6 +95,40 @@ fn a_mode_keeps_another_user_out() {
 }
 
 #[test]
+fn the_mode_of_a_new_file_binds() {
+    let stage = Stage::new();
+    let mut owner = stage.client("a");
+    let mut other = stage.client("b");
+    other.connection.uid = 1001;
+    let file = owner.open(&open("f", BOTH).unchecked(&mode(0o644))).file;
+    assert_eq!(owner.attribute(&file, attr::MODE).u32(), 0o644);
+    other.on(&file, read(ANONYMOUS, 0, 1)).ok();
+    assert_eq!(other.on(&file, write(ANONYMOUS, 0, FILE_SYNC, "x")).status, Status::Access);
+}
+
+#[test]
+fn the_mode_of_a_folder_decides_on_deletions() {
+    let stage = Stage::new();
+    let mut owner = stage.client("a");
+    let mut other = stage.client("b");
+    other.connection.uid = 1001;
+    owner.at_top(mkdir("d")).ok();
+    let folder = owner.find("d");
+    owner.open_at(&folder, &open("f", BOTH).unchecked(&mode(0o666)));
+    for (bits, status) in [(0o755, Status::Access), (0o1777, Status::Access), (0o777, Status::Ok)] {
+        owner.on(&folder, set(ANONYMOUS, &mode(bits))).ok();
+        assert_eq!(owner.attribute(&folder, attr::MODE).u32(), bits);
+        assert_eq!(other.on(&folder, remove("f")).status, status, "mode {bits:o}");
+    }
+}
+
+#[test]
+fn a_user_cannot_close_the_top_folder() {
+    let stage = Stage::new();
+    assert_eq!(stage.client("a").at_top(set(ANONYMOUS, &mode(0o700))).status, Status::Perm);
+}
+
+#[test]
 fn root_acts_as_nobody_unless_the_share_trusts_it() {
     let stage = Stage::with_other(|share| share.nfs_root_squash = false);
     let mut client = stage.client("a");

@@ -50,15 +50,7 @@ impl Share {
         let above = handle.above();
         let parent = &path.names()[..path.names().len().saturating_sub(1)];
         let Some(actor) = self.actor(token)? else {
-            let descriptor = Descriptor::kept(&own).completed(&self.config(), above, handle.file_kind());
-            let is_by_folder = is_allowed && right == AccessMask::DELETE && !descriptor.grants(token).contains(right);
-            return Ok(match above.split_last().filter(|_| is_by_folder) {
-                Some((folder, higher)) => {
-                    let descriptor = Descriptor::kept(folder).completed(&self.config(), higher, Kind::Directory);
-                    by_acl(&descriptor, token, AccessMask::DELETE_CHILD, &self.shown(parent))
-                }
-                None => self.by_own_or_inherited_acl(token, right, &descriptor, &path, &handle.with_above()?),
-            });
+            return self.by_windows_permissions(token, handle, right, is_allowed);
         };
         if actor.uid == 0 {
             return Ok(Reason::new("key", "The user acts as root, as those in the share's key admins do"));
@@ -77,6 +69,43 @@ impl Share {
             }
             (_, None) => by_mode(&actor, &rights, &name),
         })
+    }
+
+    fn by_windows_permissions(
+        &self,
+        token: &Token,
+        handle: &Handle,
+        right: AccessMask,
+        is_allowed: bool,
+    ) -> storage::Result<Reason> {
+        let config = self.config();
+        let own = handle.extra(Extra::SecurityDescriptor)?;
+        let path = handle.path();
+        let above = handle.above();
+        let descriptor = Descriptor::kept(&own).completed(&config, above, handle.file_kind());
+        let folder_at = |depth: usize| Descriptor::kept(&above[depth]).completed(&config, &above[..depth], Kind::Directory);
+        let name_at = |depth: usize| self.shown(&path.names()[..depth.min(path.names().len())]);
+        if let Some(depth) = file::closing_folder(&config, token, &descriptor, above).filter(|_| !is_allowed) {
+            let reason = by_acl(&folder_at(depth), token, AccessMask::EXECUTE, &name_at(depth));
+            return Ok(Reason { text: format!("The user may not traverse {}. {}", name_at(depth), reason.text), ..reason });
+        }
+        if let Some(depth) = above.len().checked_sub(1).filter(|_| right == AccessMask::DELETE) {
+            let folder = folder_at(depth);
+            if !file::passes_sticky(token, &folder, &descriptor) {
+                return Ok(Reason::new("mode", format!("The sticky bit of {} lets only a file's owner delete", name_at(depth))));
+            }
+            if descriptor.grants(token).contains(right) != is_allowed {
+                return Ok(by_acl(&folder, token, AccessMask::DELETE_CHILD, &name_at(depth)));
+            }
+        }
+        if let Some(UnixRights { uid, gid, mode, .. }) = UnixRights::of_host_user(&own)
+            && Descriptor::kept(&own).grants(token).contains(right) == is_allowed
+        {
+            let name = self.shown(path.names());
+            let facts = format!("belongs to uid {uid} and gid {gid}, and has the mode {:04o}", mode & 0o7777);
+            return Ok(Reason::new("mode", format!("On the host, {name} {facts}, which binds until it gets an ACL")));
+        }
+        Ok(self.by_own_or_inherited_acl(token, right, &descriptor, &path, &handle.with_above()?))
     }
 
     /// `stored` has the stored descriptors from the root of the volume down to the file.

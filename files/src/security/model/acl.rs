@@ -3,30 +3,29 @@
 //! Each method takes a descriptor that has its owner, its group and its ACL. A method returns none
 //! if the ACL would become too long.
 
-use identity::sid::{ADMINISTRATORS, ANONYMOUS, AUTHENTICATED_USERS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, NETWORK, USERS};
+use identity::sid::{
+    ADMINISTRATORS, ANONYMOUS, AUTHENTICATED_USERS, CREATOR_GROUP, CREATOR_OWNER, EVERYONE, NETWORK, OWNER_RIGHTS, USERS,
+};
 use identity::unix::UnixId;
 use identity::{Sid, Token};
 use storage::Kind;
 
-use super::bits::{EXECUTE, READ, STICKY, bits_within, denial_of, granted_by, limited_to};
-use crate::security::descriptor::{DACL_PRESENT, Descriptor, MODE_LIMITS_X};
+use super::bits::{CONTROL, EXECUTE, READ, STICKY, bits_within, denial_of, granted_by, limited_to};
+use super::mask::masked;
+use crate::security::descriptor::{DACL_PRESENT, Descriptor};
 use crate::security::list::{self, ALLOWED, Entry, INHERIT_ONLY, INHERITABLE, INHERITED, entries};
 use crate::terms::AccessMask;
 
 /// The SIDs that stand for all users. They count as "others" in a mode.
 const OF_ALL: [&[u8]; 5] = [&EVERYONE, &AUTHENTICATED_USERS, &USERS, &NETWORK, &ANONYMOUS];
+/// S-1-5-18, which Windows puts into most ACLs. No client has it.
+const LOCAL_SYSTEM: [u8; 12] = [1, 1, 0, 0, 0, 0, 0, 5, 18, 0, 0, 0];
 /// The rights that an owner has under any mode.
-const OF_OWNER: AccessMask = AccessMask::DELETE
+pub(super) const OF_OWNER: AccessMask = AccessMask::DELETE
     .union(AccessMask::WRITE_OWNER)
     .union(AccessMask::READ_ATTRIBUTES)
     .union(AccessMask::WRITE_ATTRIBUTES)
     .union(AccessMask::SYNCHRONIZE);
-
-/// True if a mode keeps somebody from reading, or its owner from writing. Modes such as 0644 only
-/// come from the client's umask.
-pub(crate) fn limits_inheritance(mode: u32) -> bool {
-    mode & 0o644 != 0o644
-}
 
 /// The bits of the owner, the group and the others.
 fn classes(mode: u32) -> [u32; 3] {
@@ -39,7 +38,7 @@ pub(super) fn user_with(sid: &[u8]) -> Token {
 }
 
 /// The part of an entry that only the folder's children get.
-fn inheritable_part(entry: Entry<'_>, kind: Kind) -> Option<Entry<'_>> {
+pub(super) fn inheritable_part(entry: Entry<'_>, kind: Kind) -> Option<Entry<'_>> {
     (kind == Kind::Directory && entry.flags & INHERITABLE != 0).then_some(Entry { flags: entry.flags | INHERIT_ONLY, ..entry })
 }
 
@@ -62,24 +61,62 @@ impl Descriptor {
             || entry.carries_unix_number()
     }
 
-    /// The mode that a client sees.
-    pub(crate) fn mode(&self, kind: Kind) -> u32 {
-        let bits = |sid: &[u8]| {
-            let bits = bits_within(self.grants(&user_with(sid)), Kind::File);
-            match (kind, self.mode_limits_x()) {
-                (Kind::File, true) => bits & !EXECUTE,
-                // Windows lets everybody traverse a folder.
-                (Kind::Directory, false) if bits & READ != 0 => bits | EXECUTE,
-                (Kind::File | Kind::Directory, _) => bits,
-            }
-        };
-        bits(&self.owner) << 6 | bits(self.group_class()) << 3 | bits(&[])
+    /// True for an entry that gives rights to a further user or group.
+    fn is_named(&self, entry: &Entry<'_>) -> bool {
+        entry.kind == ALLOWED && entry.flags & INHERIT_ONLY == 0 && entry.sid != OWNER_RIGHTS && !self.is_replaced_by_chmod(entry)
     }
 
-    /// Sets [`MODE_LIMITS_X`] if the file's mode needs it.
-    pub(crate) fn note_x_of(&mut self, mode: u32, kind: Kind) {
-        let is_limited = if kind == Kind::Directory { mode & 0o111 != 0o111 } else { mode & 0o111 == 0 };
-        self.control = self.control & !MODE_LIMITS_X | if is_limited { MODE_LIMITS_X } else { 0 };
+    /// All rights of named users and groups. Administrators do not count, as root does not in Unix.
+    fn rights_of_named(&self) -> AccessMask {
+        let counts =
+            |entry: &Entry<'_>| self.is_named(entry) && ![&ADMINISTRATORS[..], &LOCAL_SYSTEM, &CREATOR_OWNER].contains(&entry.sid);
+        entries(&self.list).filter(counts).fold(AccessMask::empty(), |all, entry| all | entry.mask)
+    }
+
+    /// The three bits that a client sees for these rights.
+    fn shown_bits(&self, rights: AccessMask, kind: Kind) -> u32 {
+        let bits = bits_within(rights, Kind::File);
+        match (kind, self.mode_limits_x()) {
+            (Kind::File, true) => bits & !EXECUTE,
+            // Windows lets everybody traverse a folder.
+            (Kind::Directory, false) if bits & READ != 0 => bits | EXECUTE,
+            (Kind::File | Kind::Directory, _) => bits,
+        }
+    }
+
+    fn bits_of(&self, sid: &[u8], kind: Kind) -> u32 {
+        self.shown_bits(self.grants(&user_with(sid)), kind)
+    }
+
+    /// The mode that a client sees. As on Linux, the group's bits also cover named users and groups.
+    pub(crate) fn mode(&self, kind: Kind) -> u32 {
+        let group = self.bits_of(self.group_class(), kind) | self.shown_bits(self.rights_of_named(), kind);
+        self.special_bits() | self.bits_of(&self.owner, kind) << 6 | group << 3 | self.bits_of(&[], kind)
+    }
+
+    /// The part of a umask that counts for a new file which inherits this ACL (RFC 8275).
+    ///
+    /// Inherited entries go before the umask. Full control for everyone does not, because every
+    /// folder of an open share passes that on without anybody's choice.
+    pub(crate) fn binding_part_of(&self, umask: u32) -> u32 {
+        if !self.grants(&user_with(&[])).contains(AccessMask::WRITE_DATA | AccessMask::WRITE_DAC) {
+            0
+        } else if self.rights_of_named().is_empty() {
+            umask
+        } else {
+            umask & !0o070
+        }
+    }
+
+    /// Notes what the ACL, which now stands for this mode, cannot say itself.
+    fn note_mode(&mut self, mode: u32, kind: Kind) {
+        self.mark_with_mode(mode, kind);
+        let lacks_x = |sid: &[u8]| !self.grants(&user_with(sid)).contains(AccessMask::EXECUTE);
+        let is_limited = match kind {
+            Kind::Directory => [&self.owner[..], self.group_class(), &[]].into_iter().any(lacks_x),
+            Kind::File => mode & 0o111 == 0,
+        };
+        self.set_limits_x(is_limited);
     }
 
     /// A denial and a grant for the owner, and a denial for the group. A mode such as 0604 needs
@@ -93,44 +130,77 @@ impl Descriptor {
         ]
     }
 
-    /// Replaces the entries of the owner, the group and everyone. Named users and groups keep their
-    /// entries, and a folder keeps what its children inherit.
+    /// Puts the [`class_entries`](Self::class_entries) behind the leading denials, so that the
+    /// owner's entry does not get ahead of those.
+    fn with_class_entries<'a>(&'a self, mut all: Vec<Entry<'a>>, mode: u32, kind: Kind) -> Option<Vec<u8>> {
+        let denials = all.iter().take_while(|entry| entry.kind != ALLOWED).count();
+        all.splice(denials..denials, self.class_entries(mode, kind));
+        encode(all.into_iter())
+    }
+
+    /// Replaces the entries of the owner, the group and everyone, and limits named users and groups
+    /// to the group's bits. A folder keeps what its children inherit.
     pub(crate) fn chmod(mut self, mode: u32, kind: Kind) -> Option<Descriptor> {
-        let [_, group, others] = classes(mode);
+        let [_, mask, others] = classes(mode);
+        let mut all = Vec::new();
+        for entry in self.unmasked() {
+            if self.is_replaced_by_chmod(&entry) {
+                all.extend(inheritable_part(entry, kind));
+            } else if self.is_named(&entry) && limited_to(entry.mask, mask) != entry.mask {
+                all.extend(masked(entry, mask));
+                all.extend(inheritable_part(entry, kind));
+            } else {
+                all.push(entry);
+            }
+        }
+        // `chmod u+x` sends back bits that only named users have. The group must not gain those.
+        let only_of_named = self.shown_bits(self.rights_of_named(), kind) & !self.bits_of(self.group_class(), kind);
         let withheld = if mode & STICKY == 0 { AccessMask::empty() } else { AccessMask::DELETE_CHILD };
         let allow = |sid, bits| Entry::allowed(sid, granted_by(bits, kind).difference(withheld), 0);
-        let staying = |entry| if self.is_replaced_by_chmod(&entry) { inheritable_part(entry, kind) } else { Some(entry) };
+        all.extend([allow(self.group_class(), mask & !only_of_named), allow(&EVERYONE, others)]);
         // Guests are not part of "everyone". They count as others if the ACL has let them in.
-        let guests = entries(&self.list).any(|entry| entry.kind == ALLOWED && entry.sid == ANONYMOUS);
-        let shared =
-            [allow(self.group_class(), group), allow(&EVERYONE, others), allow(&ANONYMOUS, if guests { others } else { 0 })];
-        self.list = encode(entries(&self.list).filter_map(staying).chain(self.class_entries(mode, kind)).chain(shared))?;
+        if entries(&self.list).any(|entry| entry.kind == ALLOWED && entry.sid == ANONYMOUS) {
+            all.push(allow(&ANONYMOUS, others));
+        }
+        self.list = self.with_class_entries(all, mode, kind)?;
         self.control |= DACL_PRESENT;
-        self.note_x_of(mode, kind);
+        self.note_mode(mode, kind);
         Some(self)
     }
 
     /// Limits a new file's inherited ACL to its mode, as Linux limits a default ACL: the group's
     /// bits bound each named user and group. What a new folder passes on stays whole.
     pub(crate) fn within_mode(mut self, mode: u32, kind: Kind) -> Option<Descriptor> {
-        let limit = |entry| {
-            let Entry { kind: entry_kind, flags, sid, mask, .. } = entry;
-            let left = if sid == self.owner { AccessMask::empty() } else { limit_of_class(&entry, mode) };
-            if entry_kind != ALLOWED || flags & INHERIT_ONLY != 0 || left == mask {
-                return [Some(entry), None];
-            }
-            [Some(Entry { mask: left, flags: flags & INHERITED, ..entry }), inheritable_part(entry, kind)]
-        };
-        // The group may have had its rights through an entry for everyone.
         let [_, group, others] = classes(mode);
-        let of_all = self.grants(&user_with(&[]));
-        let of_group = (group & !others != 0).then(|| Entry::allowed(self.group_class(), limited_to(of_all, group), 0));
-        // The owner's entry must not get ahead of an inherited denial.
-        let is_denial = |entry: &Entry<'_>| entry.kind != ALLOWED;
-        let (denials, inherited) = (entries(&self.list).take_while(is_denial), entries(&self.list).skip_while(is_denial));
-        self.list =
-            encode(denials.chain(self.class_entries(mode, kind)).chain(inherited.flat_map(limit).flatten()).chain(of_group))?;
-        self.note_x_of(mode, kind);
+        let mut all = Vec::new();
+        for entry in entries(&self.list) {
+            let left = if entry.sid == self.owner {
+                AccessMask::empty()
+            } else if OF_ALL.contains(&entry.sid) {
+                limited_to(entry.mask, others).difference(CONTROL)
+            } else if entry.sid == self.group_class() {
+                limited_to(entry.mask, group).difference(CONTROL)
+            } else {
+                limited_to(entry.mask, group)
+            };
+            if entry.kind != ALLOWED || entry.flags & INHERIT_ONLY != 0 || left == entry.mask {
+                all.push(entry);
+                continue;
+            }
+            if self.is_named(&entry) {
+                all.extend(masked(entry, group));
+            } else {
+                all.push(Entry { mask: left, flags: entry.flags & INHERITED, ..entry });
+            }
+            all.extend(inheritable_part(entry, kind));
+        }
+        // The group may have had its rights through an entry for everyone.
+        let of_group = limited_to(self.grants(&user_with(&[])), group).difference(CONTROL);
+        if group & !others != 0 && !all.contains(&Entry::allowed(self.group_class(), of_group, 0)) {
+            all.push(Entry::allowed(self.group_class(), of_group, 0));
+        }
+        self.list = self.with_class_entries(all, mode, kind)?;
+        self.note_mode(mode, kind);
         Some(self)
     }
 
@@ -168,10 +238,4 @@ impl Descriptor {
         }
         Some(Descriptor { owner, group, ..self })
     }
-}
-
-/// The rights of an entry for anybody but the owner, as far as a mode leaves them.
-fn limit_of_class(entry: &Entry<'_>, mode: u32) -> AccessMask {
-    let [_, group, others] = classes(mode);
-    limited_to(entry.mask, if OF_ALL.contains(&entry.sid) { others } else { group })
 }

@@ -9,7 +9,7 @@ pub(crate) const WRITE: u32 = 2;
 pub(crate) const EXECUTE: u32 = 1;
 pub(crate) const SETUID: u32 = 0o4000;
 pub(crate) const SETGID: u32 = 0o2000;
-pub(super) const STICKY: u32 = 0o1000;
+pub(crate) const STICKY: u32 = 0o1000;
 /// The rights that a user lacks without the bit `r`.
 pub(crate) const NEED_READ: AccessMask = AccessMask::READ_DATA.union(AccessMask::READ_EA);
 /// The rights that a user lacks without the bit `w`.
@@ -17,7 +17,7 @@ pub(crate) const NEED_WRITE: AccessMask = ADD.union(AccessMask::WRITE_EA).union(
 /// The rights to add data to a file, or files and subfolders to a folder.
 const ADD: AccessMask = AccessMask::WRITE_DATA.union(AccessMask::APPEND_DATA);
 /// The rights with which a user can take all others. No bit of a mode gives them.
-pub(super) const CONTROL: AccessMask = AccessMask::WRITE_DAC.union(AccessMask::WRITE_OWNER);
+pub(crate) const CONTROL: AccessMask = AccessMask::WRITE_DAC.union(AccessMask::WRITE_OWNER);
 
 pub(crate) fn kind_of(rights: &UnixRights) -> Kind {
     if rights.is_folder() { Kind::Directory } else { Kind::File }

@@ -44,7 +44,7 @@ pub(crate) fn acl_of_host(rights: &UnixRights, rendering: Rendering, sid_of: imp
     let all = [render(&own, rights, rendering, 0), render(&inheritable, rights, rendering, INHERITABLE | INHERIT_ONLY)];
     let list = list::encode(all.into_iter().flatten()).unwrap_or_else(|| list::NOBODY.to_vec());
     // Unix permissions do not follow those of the folder.
-    Descriptor { control: DACL_PRESENT | DACL_PROTECTED, owner, group, list, system: Vec::new() }
+    Descriptor { control: DACL_PRESENT | DACL_PROTECTED, owner, group, list, ..Descriptor::default() }
 }
 
 fn render<'a>(grants: &'a [Grant], rights: &UnixRights, rendering: Rendering, flags: u8) -> Vec<Entry<'a>> {

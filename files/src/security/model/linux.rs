@@ -7,7 +7,7 @@
 use identity::sid::{AUTHENTICATED_USERS, EVERYONE};
 use storage::Kind;
 
-use super::bits::{CONTROL, STICKY, bits_within};
+use super::bits::{CONTROL, SETGID, STICKY, bits_within};
 use crate::security::OwnerChange;
 use crate::security::descriptor::Descriptor;
 use crate::security::list::{self, ALLOWED, Entry, INHERIT_ONLY, entries};
@@ -43,12 +43,14 @@ impl LinuxChmod {
     /// The ACL to store. It has entries without any effect, from which the client reads its mode
     /// back. None if it would be too long.
     pub(crate) fn applied(self, present: Descriptor, sent: &Descriptor, kind: Kind) -> Option<Descriptor> {
+        // The client may not have seen a folder's setgid bit.
+        let setgid = present.special_bits() & SETGID;
         if let LinuxChmod::ModeFromSid(mode) = self {
-            return Some(present.chmod(mode, kind)?.with_unix_numbers(&[(UnixNumber::Mode, mode)]));
+            return Some(present.chmod(mode | setgid, kind)?.with_unix_numbers(&[(UnixNumber::Mode, mode)]));
         }
         // The client ignores the flags of entries. It has left out the inheritable entries of the
         // three classes, which it would take for the folder's own.
-        let mut after = Descriptor { list: sent.list.clone(), ..present }.chmod(self.mode(), kind)?;
+        let mut after = Descriptor { list: sent.list.clone(), ..present }.chmod(self.mode() | setgid, kind)?;
         let echoes = sent.class_grants()?.map(|entry| Entry { flags: INHERIT_ONLY, ..entry });
         after.list = list::encode(entries(&after.list).chain(echoes))?;
         Some(after)

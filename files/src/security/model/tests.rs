@@ -34,7 +34,7 @@ fn without_gid() -> Sid {
 
 fn descriptor<'a>(entries: impl IntoIterator<Item = Entry<'a>>) -> Descriptor {
     let (owner, group, list) = (sid(UnixId::User(OWNER)), sid(UnixId::Group(GROUP)), list::encode(entries).unwrap());
-    Descriptor { control: DACL_PRESENT, owner, group, list, system: Vec::new() }
+    Descriptor { control: DACL_PRESENT, owner, group, list, ..Descriptor::default() }
 }
 
 fn kinds() -> impl Strategy<Value = Kind> {
@@ -132,11 +132,47 @@ proptest! {
     }
 
     #[test]
-    fn a_chmod_adds_only_the_rights_of_its_mode(acl in acls(), mode in 0..0o1000_u32, kind in kinds(), user in users()) {
+    fn a_chmod_leaves_only_the_rights_of_its_mode(acl in acls(), mode in 0..0o1000_u32, kind in kinds(), user in users()) {
+        let bits = mode >> 3 | if user.gids().contains(&GROUP) { 0 } else { mode };
+        let after = acl.clone().chmod(mode, kind).unwrap().grants(&user);
+        prop_assert!(!after.intersects(denial_of(!bits)), "{after:?}");
         let named = descriptor(list::entries(&acl.list).filter(|entry| !acl.is_replaced_by_chmod(entry))).grants(&user);
-        let bits = if user.gids().contains(&GROUP) { mode >> 3 } else { mode };
-        let added = acl.chmod(mode, kind).unwrap().grants(&user).difference(named);
-        prop_assert!(!added.intersects(denial_of(!bits) | CONTROL), "{added:?}");
+        prop_assert!(!after.difference(named).intersects(CONTROL), "{after:?}");
+    }
+
+    #[test]
+    fn the_shown_mode_covers_all_rights_to_data(acl in acls(), user in users()) {
+        let mode = acl.mode(Kind::File);
+        for (bit, right) in RIGHTS {
+            prop_assert!(!acl.grants(&user).contains(right) || (mode >> 3 | mode) & bit != 0, "{bit} in {mode:o}");
+        }
+    }
+
+    #[test]
+    fn a_host_users_file_gives_no_more_than_the_host_and_its_folder(access in posix_acls(), acl in acls(), user in users()) {
+        let host = on_host(access);
+        let after = Descriptor::of_host_user(&host).within_acl(&acl, Kind::File).grants(&user);
+        prop_assert!(acl.grants(&user).contains(after) && !after.intersects(CONTROL), "{after:?}");
+        for (bit, _) in RIGHTS {
+            prop_assert!(!after.intersects(denial_of(bit)) || permits(&host, &user, bit), "{bit} in {after:?}");
+        }
+    }
+}
+
+#[test]
+fn a_later_chmod_gives_named_users_their_rights_back() {
+    let colleague = Token::of_user(UnixId::User(2).sid(), &[]);
+    let member = Token::of_user(UnixId::User(3).sid(), &[UnixId::Group(GROUP).sid()]);
+    let mut file =
+        descriptor([Entry::allowed(&sid(UnixId::User(2)), granted_by(6, Kind::File), 0)]).chmod(0o660, Kind::File).unwrap();
+    assert_eq!(file.grants(&member), AccessMask::empty(), "the group's bits were the colleague's");
+    for (mode, bits) in [(0o600, 0), (0o640, 4), (0o600, 0), (0o660, 6)] {
+        file = Descriptor::kept(&file.chmod(mode, Kind::File).unwrap().to_keep());
+        assert_eq!(file.mode(Kind::File), mode);
+        assert_eq!(bits::bits_within(file.grants(&colleague), Kind::File), bits, "{mode:o}");
+        let shown = file.clone().without_dormant_entries();
+        let of_colleague = list::entries(&shown.list).filter(|entry| colleague.user().as_bytes() == entry.sid);
+        assert_eq!(of_colleague.count(), usize::from(bits != 0), "{mode:o}");
     }
 }
 

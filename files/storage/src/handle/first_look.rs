@@ -106,7 +106,7 @@ impl Volume {
         let facts = mount.for_clients(if is_current { *facts } else { identity::synced_facts(fd)? });
         let Some((id, bundle)) = self.current_id(fd, &facts)? else { return Ok(None) };
         let (record, descriptor) = match bundle {
-            Some(bundle) => (Some(bundle.record), bundle.descriptor.filter(|_| !self.is_unix())),
+            Some(bundle) => (Some(bundle.record), self.bundled_descriptor_if_final(bundle.descriptor, &facts)),
             None => (self.records().read(fd, id)?, None),
         };
         let descriptor = descriptor.map(OnceLock::from).unwrap_or_default();
@@ -130,7 +130,7 @@ impl Handle {
         let descriptor = if self.volume.is_unix() && look.shows_permissions {
             self.volume.unix_rights_with(&self.file, self.id, &look.facts)?.encode()
         } else {
-            self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors)?
+            self.volume.descriptor_with(&self.file, self.id, self.kind, &self.late_errors, Some(&look.facts))?
         };
         Ok(look.descriptor.get_or_init(|| descriptor).clone())
     }

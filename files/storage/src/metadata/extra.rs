@@ -103,7 +103,12 @@ impl Handle {
     /// Those of `change`, and as for [`set_extra`](Handle::set_extra).
     pub fn change_extra(&self, extra: Extra, change: impl FnOnce(Vec<u8>) -> Result<Vec<u8>>) -> Result<()> {
         self.alone(|| {
-            let bytes = change(self.volume.extra(&self.file, self.id, extra)?)?;
+            let before = if extra == Extra::SecurityDescriptor && !self.volume.is_unix() {
+                self.volume.windows_descriptor(&self.file, self.id, None)?
+            } else {
+                self.volume.extra(&self.file, self.id, extra)?
+            };
+            let bytes = change(before)?;
             if extra != Extra::ExtendedAttributes {
                 return self.keep(extra, &bytes);
             }

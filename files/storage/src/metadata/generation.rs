@@ -14,12 +14,17 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::identity;
 use crate::error::{Error, Result};
-use crate::sys::{Mode, OFlags, XattrFlags, fgetxattr, fsetxattr, openat, readlinkat, symlinkat};
+use crate::names::hidden_folder;
+use crate::names::name::Name;
+use crate::sys::{self, Mode, OFlags, XattrFlags, fgetxattr, fsetxattr, openat, readlinkat, symlinkat};
 
 /// The file that nothing changes.
 const ANCHOR: &str = "anchor";
 /// On the hidden directory, in little-endian numbers of 8 bytes: a hash of the anchor's inode number and change time, then the generations, newest first.
 const GENERATIONS_XATTR: &str = "user.tenure.generations";
+/// A folder that is made once that attribute is stored. A copy without attributes still has it.
+const STORED_MARK: &str = "generation-stored";
+const LINK_PREFIX: &str = "generation-after-";
 /// Generations that are remembered. A file that no client has seen in any of them counts as a copy.
 const GENERATIONS_MAX: usize = 24;
 
@@ -41,12 +46,49 @@ impl Generations {
             begin(&mut all, next);
             fsetxattr(hidden, GENERATIONS_XATTR, &[bytes_of(&[anchor]), bytes_of(&all)].concat(), XattrFlags::empty())?;
         }
+        match hidden_folder::directory(hidden, STORED_MARK) {
+            // A full disk has to be served, so that clients can make room.
+            Ok(_) | Err(Error::DiskFull) => {}
+            Err(error) => return Err(error),
+        }
         Ok(Generations { all: RwLock::new(with_successors(hidden, facts.stx_ino, all)?), anchor_inode: facts.stx_ino })
     }
 
     /// True if no node has ever stored ids in this share.
     pub(crate) fn are_absent(hidden: &OwnedFd) -> bool {
         read(hidden).is_ok_and(|(_, all)| all.is_empty())
+    }
+
+    /// True if a node has stored generations here, and their attribute is gone. The attributes of
+    /// the share's files are then gone too.
+    pub(crate) fn are_lost(hidden: &OwnedFd) -> Result<bool> {
+        let mut is_marked = false;
+        let mut links = Vec::new();
+        for entry in sys::list(hidden)? {
+            let name = entry?.file_name().to_string_lossy().into_owned();
+            is_marked |= name == STORED_MARK;
+            if name.starts_with(LINK_PREFIX) {
+                links.push(name);
+            }
+        }
+        if !is_marked && links.is_empty() {
+            return Ok(false);
+        }
+        match read(hidden) {
+            Ok((_, all)) if !all.is_empty() => return Ok(false),
+            Ok(_) | Err(Error::Unsupported) => {}
+            Err(error) => return Err(error),
+        }
+        if is_marked {
+            return Ok(true);
+        }
+        // Older releases leave no mark, but a copy has their links, which are of another anchor.
+        // The first link of this anchor precedes the attribute, so it proves nothing.
+        let first_link = match identity::synced_facts_at(hidden, &Name::file(ANCHOR)?) {
+            Err(Error::NotFound) => return Ok(true),
+            anchor => successor_link(anchor?.stx_ino, &[]),
+        };
+        Ok(links.iter().any(|link| *link != first_link))
     }
 
     /// Reads them again, since another node may have begun one.
@@ -85,7 +127,7 @@ fn begin(all: &mut Vec<u64>, next: u64) {
 
 /// The name of the symbolic link whose text is the generation after these. A restored anchor has another inode, so the links of a backup do not count.
 fn successor_link(anchor_inode: u64, all: &[u64]) -> String {
-    format!("generation-after-{:016x}", hash(&[anchor_inode, hash(all)]))
+    format!("{LINK_PREFIX}{:016x}", hash(&[anchor_inode, hash(all)]))
 }
 
 fn successor(hidden: &OwnedFd, link: &str) -> Result<Option<u64>> {
@@ -132,4 +174,28 @@ pub(crate) fn hash(numbers: &[u64]) -> u64 {
 
 fn bytes_of(numbers: &[u64]) -> Vec<u8> {
     numbers.iter().flat_map(|number| number.to_le_bytes()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::metadata::xattr;
+    use crate::volume::open_root;
+
+    #[test]
+    fn a_copy_without_attributes_is_noticed() {
+        let folder = tempfile::tempdir().unwrap();
+        let hidden = open_root(folder.path()).unwrap();
+        assert_eq!(Generations::are_lost(&hidden), Ok(false));
+        Generations::open(&hidden).unwrap();
+        assert_eq!(Generations::are_lost(&hidden), Ok(false));
+        xattr::remove(&hidden, GENERATIONS_XATTR).unwrap();
+        assert_eq!(Generations::are_lost(&hidden), Ok(true));
+
+        std::fs::remove_dir(folder.path().join(STORED_MARK)).unwrap();
+        assert_eq!(Generations::are_lost(&hidden), Ok(false), "another node is about to store the attribute");
+        std::fs::write(folder.path().join("copy"), "").unwrap();
+        std::fs::rename(folder.path().join("copy"), folder.path().join(ANCHOR)).unwrap();
+        assert_eq!(Generations::are_lost(&hidden), Ok(true), "an older release has served the original");
+    }
 }

@@ -171,7 +171,7 @@ impl UnixRights {
     }
 
     /// The permissions without a descriptor.
-    fn of_host(file: impl AsFd, facts: &Statx, names: &xattr::Names) -> Result<UnixRights> {
+    pub(super) fn of_host(file: impl AsFd, facts: &Statx, names: &xattr::Names) -> Result<UnixRights> {
         let acl = |name| {
             if names.has(name) {
                 Acl::decode(&xattr::get(&file, name)?.unwrap_or_default()).ok_or(Error::Unsupported)

@@ -55,7 +55,12 @@ pub(crate) struct Names(Vec<u8>);
 
 impl Names {
     pub(crate) fn of(file: impl AsFd) -> Result<Names> {
-        Ok(Names(fetch(|buffer| flistxattr(&file, buffer))?.unwrap_or_default()))
+        let list = |buffer: &mut [u8]| match flistxattr(&file, buffer) {
+            // The node may only look at this file, so it can serve no client with its contents.
+            Err(Errno::BADF) => Ok(0),
+            listed => listed,
+        };
+        Ok(Names(fetch(list)?.unwrap_or_default()))
     }
 
     /// It follows no symbolic link.

@@ -6,6 +6,7 @@ use std::path::Path;
 use super::abilities::Abilities;
 use super::probe::Defect;
 use crate::error::{Error, Result};
+use crate::metadata::generation::Generations;
 use crate::names::directory::open_directory;
 use crate::names::entries::{is_listed, look_up_again};
 use crate::names::hidden_folder::{self, HIDDEN, STREAMS};
@@ -45,6 +46,15 @@ impl History {
             }
         }
         Ok(History::Empty)
+    }
+
+    /// True if the folder has been a share, and has lost its extended attributes since, as a copy
+    /// by `rsync -a` has.
+    pub fn has_lost_attributes(path: &Path) -> Result<bool> {
+        match open_directory(open_root(path)?, HIDDEN).map_err(Error::from) {
+            Err(Error::NotFound | Error::NotDirectory) => Ok(false),
+            hidden => Generations::are_lost(&hidden?),
+        }
     }
 
     /// Notes that a folder becomes a share after its file system was tried.

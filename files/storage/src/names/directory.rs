@@ -15,6 +15,7 @@ pub(crate) use super::open_entry::{OpenEntry, open_entry};
 use crate::cache::Item;
 use crate::cache::cached_names::{CachedName, Inode, OpenFolder};
 use crate::cache::name_cache::{Changing, ENTRIES_MIN, Presence};
+use crate::data::late_errors::LateErrors;
 use crate::error::{Error, Result};
 use crate::metadata::identity;
 use crate::metadata::large_attributes::holds_attributes;
@@ -38,6 +39,8 @@ pub(crate) struct Directory {
     pub(crate) id: FileId,
     /// The inode number. None on a file system that is mounted below the share.
     pub(crate) inode: Option<u64>,
+    /// Its attributes, if this request has opened it.
+    facts: Option<Box<Statx>>,
     /// Whether it is the top of the share.
     top: bool,
     /// The security descriptors that are kept with the directories on the way to it and with itself, from the root of the share on. Empty if
@@ -62,12 +65,21 @@ impl Directory {
     fn with_facts(fd: OwnedFd, facts: &Statx, top: bool, volume: &Volume) -> Result<Directory> {
         let id = volume.id_of(&fd, facts)?;
         let inode = volume.is_on_top_device(facts).then_some(facts.stx_ino);
-        Ok(Directory::known(Arc::new(fd.into()), id, inode, top, volume))
+        Ok(Directory { facts: Some(Box::new(*facts)), ..Directory::known(Arc::new(fd.into()), id, inode, top, volume) })
     }
 
     /// Takes over an open directory whose id is known.
     pub(crate) fn known(fd: Arc<File>, id: FileId, inode: Option<u64>, top: bool, volume: &Volume) -> Directory {
-        Directory { fd, id, inode, top, descriptors: Vec::new(), volume: volume.clone() }
+        Directory { fd, id, inode, facts: None, top, descriptors: Vec::new(), volume: volume.clone() }
+    }
+
+    pub(crate) fn volume(&self) -> &Volume {
+        &self.volume
+    }
+
+    /// Reads its security descriptor.
+    pub(crate) fn descriptor(&self) -> Result<Vec<u8>> {
+        self.volume.descriptor_with(self, self.id, Kind::Directory, &LateErrors::default(), self.facts.as_deref())
     }
 
     pub(crate) fn cached(&self) -> Option<Arc<Item>> {

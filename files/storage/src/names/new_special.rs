@@ -2,7 +2,6 @@
 
 use super::create::no_parent;
 use super::directory::Directory;
-use super::entries::path_of;
 use super::name::{Case, Name};
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
 use super::object::{Object, Special, SpecialKind, open_special};
@@ -14,7 +13,8 @@ use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::identity;
 use crate::metadata::stat::Kind;
-use crate::sys::{AtFlags, FileType, Mode, chmod, makedev, mknodat, renameat, symlinkat, unlinkat};
+use crate::metadata::unix::UnixChange;
+use crate::sys::{AtFlags, FileType, Mode, makedev, mknodat, renameat, symlinkat, unlinkat};
 use crate::volume::Volume;
 
 /// The name of a special file before it replaces another entry. The node holds the folder's lock,
@@ -76,20 +76,23 @@ impl Volume {
 
     /// Sets the owners and the mode of a special file, as far as a lost node did not get to that.
     pub fn finish_special(&self, special: &Special, owners: Option<(u32, u32)>, mode: Option<u32>) -> Result<()> {
-        let Some(owners) = owners else { return Ok(()) };
+        let Some((uid, gid)) = owners else { return Ok(()) };
         self.with_special(special, |parent, name| {
             let file = open_special(parent, name)?;
             let facts = identity::synced_facts(&file)?;
             special.check(&facts)?;
+            let present = Special::of_entry(parent, &[], name, &facts)?.ok_or(Error::NotFound)?;
             // A client may have changed the file since its node has answered.
-            if facts.stx_uid == rustix::process::geteuid().as_raw() && (facts.stx_uid, facts.stx_gid) != owners {
-                self.own_special(&file, (Some(owners.0), Some(owners.1)))?;
+            let is_of_node = if self.is_unix() { facts.stx_uid == rustix::process::geteuid().as_raw() } else { !present.has_owner };
+            let mut change = UnixChange::default();
+            if is_of_node {
+                change.uid = Some(uid);
+                change.gid = Some(gid);
             }
-            let has_first_mode = special.kind != SpecialKind::Symlink && Mode::from_raw_mode(facts.stx_mode.into()) == FIRST_MODE;
-            match mode {
-                Some(mode) if has_first_mode => Ok(chmod(path_of(&file), Mode::from_raw_mode(mode))?),
-                Some(_) | None => Ok(()),
+            if Mode::from_raw_mode(present.mode) == FIRST_MODE {
+                change.mode = mode;
             }
+            self.set_special_rights(&file, &present, &change)
         })
     }
 
@@ -153,15 +156,15 @@ impl Volume {
     }
 
     fn give_first_rights(&self, parent: &Directory, name: &Name, new: &NewSpecial) -> Result<()> {
-        let Some((uid, gid)) = new.owners else { return Ok(()) };
         let file = open_special(parent, name)?;
+        let facts = identity::facts(&file)?;
         // A user of the host may have put another user's file under the name meanwhile.
-        if [FileType::RegularFile, FileType::Directory].contains(&identity::file_type(&identity::facts(&file)?)) {
-            return Err(Error::Exists);
-        }
-        self.own_special(&file, (Some(uid), Some(gid)))?;
-        let mode = new.mode.filter(|_| new.kind != SpecialKind::Symlink);
-        mode.map_or(Ok(()), |mode| Ok(chmod(path_of(&file), Mode::from_raw_mode(mode))?))
+        let made = Special::of_entry(parent, &[], name, &facts)?.ok_or(Error::Exists)?;
+        let Some((uid, gid)) = new.owners else { return self.forget_special_rights(made.id) };
+        let (_, _, first_mode) = identity::owners_and_mode(&facts);
+        let change = UnixChange { uid: Some(uid), gid: Some(gid), mode: new.mode, ..UnixChange::default() };
+        // A former file with this id may have left its stored mode behind.
+        self.set_special_rights(&file, &Special { mode: first_mode, ..made }, &change)
     }
 }
 

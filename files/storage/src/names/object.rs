@@ -16,6 +16,7 @@ use crate::error::{Error, Result};
 use crate::handle::first_look::JustOpened;
 use crate::handle::{Handle, Location, Times, timespec};
 use crate::metadata::identity;
+use crate::metadata::special_rights::SpecialRights;
 use crate::metadata::stat::{Kind, Stat};
 use crate::metadata::unix::UnixChange;
 use crate::mount;
@@ -79,8 +80,11 @@ pub struct Special {
     pub mode: u32,
     /// The text of a symbolic link.
     pub target: Vec<u8>,
-    /// The uid and gid that the host has.
+    /// Its uid and gid.
     pub owners: (u32, u32),
+    /// False with Windows permissions if it belongs to the node's user, and the node has stored no
+    /// other owner.
+    pub has_owner: bool,
     /// Its size and times.
     pub stat: Stat,
     pub(crate) inode: u64,
@@ -179,13 +183,37 @@ impl Volume {
         Ok(Handle::with_id(self.clone(), opened, (special.id, Kind::File), place))
     }
 
-    pub(super) fn own_special(&self, file: &OwnedFd, (uid, gid): (Option<u32>, Option<u32>)) -> Result<()> {
-        match chownat(file, "", uid.map(Uid::from_raw), gid.map(Gid::from_raw), AtFlags::EMPTY_PATH) {
-            // Windows permissions need no owner on the host, so they work on storage that squashes
-            // root.
-            Err(rustix::io::Errno::PERM) if !self.is_unix() => Ok(()),
-            changed => changed.map_err(Error::from).and_then(|()| self.confirm_rights(file, (uid, gid), None)),
+    /// Gives a special file these owners and this mode. A symbolic link has no mode.
+    pub(super) fn set_special_rights(&self, file: &OwnedFd, special: &Special, change: &UnixChange) -> Result<()> {
+        let mode = change.mode.filter(|_| special.kind != SpecialKind::Symlink);
+        let mut refusal = None;
+        if change.uid.is_some() || change.gid.is_some() {
+            match chownat(file, "", change.uid.map(Uid::from_raw), change.gid.map(Gid::from_raw), AtFlags::EMPTY_PATH) {
+                Err(errno @ rustix::io::Errno::PERM) => refusal = Some(errno),
+                changed => changed?,
+            }
+        } else if mode.is_none() {
+            return Ok(());
         }
+        // The file is still the node's if that lacks root, or if the storage squashes root.
+        if !self.is_unix() && self.node_user().owns(&identity::synced_facts(file)?) {
+            let (uid, gid) = special.owners;
+            let rights = SpecialRights {
+                uid: change.uid.unwrap_or(uid),
+                gid: change.gid.unwrap_or(gid),
+                mode: mode.unwrap_or(special.mode),
+            };
+            return self.store_special_rights(special.id, rights);
+        }
+        if let Some(errno) = refusal {
+            return Err(errno.into());
+        }
+        // The file may have had a stored mode until this change has given it away.
+        let has_left_node = !self.is_unix() && change.uid.is_some() && special.kind != SpecialKind::Symlink;
+        if let Some(mode) = mode.or(has_left_node.then_some(special.mode)) {
+            chmod(super::entries::path_of(file), Mode::from_raw_mode(mode))?;
+        }
+        self.confirm_rights(file, (change.uid, change.gid), mode)
     }
 
     /// Deletes a special file, unless its name has gone to something else.
@@ -199,14 +227,11 @@ impl Volume {
         self.with_special(link, |parent, name| {
             // The descriptor keeps a user of the host from putting another file under the name meanwhile.
             let file = open_special(parent, name)?;
-            link.check(&identity::facts(&file)?)?;
-            if change.uid.is_some() || change.gid.is_some() {
-                self.own_special(&file, (change.uid, change.gid))?;
-            }
-            if let Some(mode) = change.mode.filter(|_| link.kind != SpecialKind::Symlink) {
-                chmod(super::entries::path_of(&file), Mode::from_raw_mode(mode))?;
-                self.confirm_rights(&file, (None, None), Some(mode))?;
-            }
+            let facts = identity::facts(&file)?;
+            link.check(&facts)?;
+            // Another client may have changed the stored owners since the lookup.
+            let present = Special::of_entry(parent, &[], name, &facts)?.ok_or(Error::NotFound)?;
+            self.set_special_rights(&file, &present, change)?;
             let stamps = Timestamps { last_access: timespec(times.accessed), last_modification: timespec(times.written) };
             Ok(utimensat(parent, name.on_host(), &stamps, AtFlags::SYMLINK_NOFOLLOW)?)
         })
@@ -267,15 +292,22 @@ impl Special {
             Some(Err(rustix::io::Errno::INVAL)) => return Err(Error::NotFound),
             target => target.transpose()?.unwrap_or_default().into_bytes(),
         };
+        let id = identity::id_of(facts.stx_ino, xxh3_64(&target).wrapping_add((facts.stx_mode >> 12).into()).cast_signed());
+        let volume = parent.volume();
+        let is_owned_on_host = volume.is_unix() || !volume.node_user().owns(facts);
+        let stored = if is_owned_on_host { None } else { volume.stored_special_rights(id)? };
+        let (uid, gid, mode) = identity::owners_and_mode(facts);
+        let rights = stored.unwrap_or(SpecialRights { uid, gid, mode });
         Ok(Some(Special {
-            id: identity::id_of(facts.stx_ino, xxh3_64(&target).wrapping_add((facts.stx_mode >> 12).into()).cast_signed()),
+            id,
             parent: parent.id,
             path: SmbPath::of_names([names, std::slice::from_ref(name)].concat(), None),
             above: parent.descriptors.clone(),
             kind,
-            mode: u32::from(facts.stx_mode) & 0o7777,
+            mode: rights.mode,
             target,
-            owners: (facts.stx_uid, facts.stx_gid),
+            owners: (rights.uid, rights.gid),
+            has_owner: is_owned_on_host || stored.is_some(),
             stat: Stat::new(Kind::File, facts, None),
             inode: facts.stx_ino,
         }))

@@ -45,7 +45,7 @@ impl Volume {
     pub fn descriptors_toward(&self, path: &SmbPath) -> Result<Vec<Vec<u8>>> {
         let (seen, above) = (std::cell::RefCell::new(Vec::new()), path.names().split_last().map(|(_, above)| above));
         let note = |here: &mut directory::Directory| {
-            seen.borrow_mut().push(self.descriptor(&*here, here.id, Kind::Directory, &LateErrors::default())?);
+            seen.borrow_mut().push(here.descriptor()?);
             Ok(())
         };
         match self.walk(above.unwrap_or_default(), true, note) {

@@ -121,8 +121,14 @@ impl Volume {
     }
 
     pub(crate) fn after_unlink_special(&self, special: &Special) {
-        if special.stat.links <= 1 {
-            self.forget_place(special.id, Kind::File);
+        if special.stat.links > 1 {
+            return;
+        }
+        self.forget_place(special.id, Kind::File);
+        if !self.is_unix()
+            && let Err(error) = self.forget_special_rights(special.id)
+        {
+            tracing::warn!(%error, path = %special.path, "cannot remove the stored owners of a deleted special file; they still use space");
         }
     }
 

@@ -64,7 +64,7 @@ impl Handle {
         let path = entries::path_of(&self.file).join(name.on_host());
         let (id, bundle) = volume.current_id_at(&path, &facts).ok()??;
         let record = if let Some(bundle) = &bundle { Some(bundle.record) } else { volume.records().read_at(&path)? };
-        let descriptor = bundle.and_then(|bundle| bundle.descriptor);
+        let descriptor = volume.bundled_descriptor_if_final(bundle.and_then(|bundle| bundle.descriptor), &facts);
         Some(UnopenedFile { descriptor, ..UnopenedFile::new(volume, name, id, &facts, record) })
     }
 }

@@ -53,6 +53,7 @@ impl Volume {
             bare,
             setting: Setting { mount, cluster: None, follow_symlinks: self.follows_symlinks() },
             host_view: self.host_view(),
+            node_user: self.node_user(),
             acl_attribute: self.0.acl_attribute.clone(),
             failed_write_backs: 0.into(),
             was_used: false.into(),

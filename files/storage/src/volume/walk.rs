@@ -4,7 +4,6 @@ use std::cell::Cell;
 
 use super::Volume;
 use crate::cache::cached_names::OpenFolder;
-use crate::data::late_errors::LateErrors;
 use crate::error::{Error, Result};
 use crate::metadata::stat::Kind;
 use crate::names::directory::{self, Directory};
@@ -45,7 +44,7 @@ impl Volume {
     pub(crate) fn described_directory(&self, names: &[Name], follow: bool) -> Result<(Directory, Vec<Name>)> {
         let bytes = Cell::new(0);
         self.walk(names, follow, |here| {
-            let descriptor = self.descriptor(&*here, here.id, Kind::Directory, &LateErrors::default())?;
+            let descriptor = here.descriptor()?;
             bytes.set(bytes.get() + descriptor.len());
             if bytes.get() > DESCRIPTOR_BYTES_PER_PATH_MAX {
                 return Err(Error::TooLong);

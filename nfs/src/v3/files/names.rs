@@ -1,7 +1,7 @@
 //! The procedures that change a folder: CREATE, MKDIR, SYMLINK, MKNOD, REMOVE, RMDIR, RENAME and LINK.
 
 use files::posix::{FileType, Inode, NewAttributes, SpecialKind};
-use files::{Error, FileError, Kind, Name, Permissions};
+use files::{Error, FileError, Kind, Name};
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::Reply;
@@ -54,9 +54,7 @@ impl Reply<'_, '_, '_> {
         let settings = match how {
             Creation::Unchecked(settings) | Creation::Guarded(settings) => settings,
             Creation::Exclusive(_) => {
-                // With Windows permissions, a mode would replace the inherited ACL for good.
-                let mode = (self.attempt.share.config().permissions == Some(Permissions::Unix)).then_some(PRIVATE_MODE);
-                Settings { size: None, others: NewAttributes { mode, ..NewAttributes::default() } }
+                Settings { size: None, others: NewAttributes { mode: Some(PRIVATE_MODE), ..NewAttributes::default() } }
             }
         };
         let is_made_before = entries::was_made_before(self.caller).await?;

@@ -93,13 +93,6 @@ pub(super) fn add_share(plan: &mut Plan, before: Option<&Record>, after: Option<
         }
         .add_all();
     }
-    let ignores_modes = |share: &&Record| share.text(key::NFS).is_some() && !is_unix(share);
-    if let (None, Some(share)) = (before.filter(ignores_modes), after.filter(ignores_modes)) {
-        let text = format!(
-            "{share}: modes such as 0644 and 0755 do not stop NFS users from writing or deleting, unless you set permissions=unix"
-        );
-        plan.step(Effect::Caution, text);
-    }
 }
 
 /// The end of a sentence about a change of an export's options.

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
 use identity::auth::Users;
-use lease::{Catalog, CatalogKey};
+use lease::CatalogKey;
 use rpc::proto::v1 as pb;
 use rustix::fs::Access;
 use storage::{History, MountTable, Reach};
-use tenure_catalog::{Draft, Kind, Record, Refusal, address_of, folder_of, key, overlap, quoted, share_spec, user_record};
+use tenure_catalog::{Draft, Kind, Record, Refusal, address_of, folder_of, key, overlap, quoted, user_record};
 use tenure_common::config::{Period, share_record};
 use tonic::Status;
 
@@ -19,8 +19,6 @@ use super::{CatalogNode, aside};
 
 /// How long the file systems of the changed shares may take to answer.
 const FOLDERS_WITHIN: Duration = Duration::from_secs(5);
-/// The part of that time in which the node looks for private files.
-const SURVEYS_WITHIN: Duration = Duration::from_secs(3);
 /// How long a member may take to send its files.
 const FILES_WITHIN: Duration = Duration::from_secs(60);
 const IMPORT_FIRST: &str =
@@ -157,7 +155,6 @@ impl CatalogNode {
         let mut folders = BTreeMap::new();
         let mut moved = Vec::new();
         let mut vacated = request.replaced.clone();
-        let survey_deadline = Instant::now() + SURVEYS_WITHIN;
         for record in &records {
             if !request.files_imported {
                 self.check_against_files(record).map_err(|refusal| refusal.to_string())?;
@@ -171,7 +168,6 @@ impl CatalogNode {
                 let before = Record::find(&applied, record.kind, &record.name);
                 let folder =
                     self.check_served(record, before.as_ref()).map_err(|why| format!("{record} cannot be served: {why}"))?;
-                refuse_exposure(record, before.as_ref(), survey_deadline)?;
                 // A share inside another is reached from that one's root, without following a link.
                 let Some(folder) = folder.filter(|_| record.text("inside").is_none()) else { continue };
                 if before.is_none_or(|before| before.list(key::PATH) != record.list(key::PATH)) {
@@ -348,21 +344,6 @@ impl CatalogNode {
         }
         draft.put(draft.single(Kind::Cluster).with("files_imported", true));
         Ok(warnings)
-    }
-}
-
-/// Gives a share that loses `permissions=unix` the check of a new share without that key. It
-/// blocks.
-fn refuse_exposure(share: &Record, before: Option<&Record>, deadline: Instant) -> Result<(), String> {
-    let was_unix = before.is_some_and(|before| before.text(key::PERMISSIONS) == Some("unix"));
-    if !was_unix || share.text(key::PERMISSIONS).is_some() {
-        return Ok(());
-    }
-    let Some(spec) = share_spec(share, &Catalog::default()) else { return Ok(()) };
-    match spec.ignored_permissions(deadline) {
-        Ok(None) => Ok(()),
-        Ok(Some(why)) => Err(format!("{share} would lose permissions=unix, but {why}")),
-        Err(error) => Err(format!("{share} would lose permissions=unix, and the node cannot look for private files: {error}")),
     }
 }
 

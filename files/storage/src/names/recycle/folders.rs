@@ -6,7 +6,6 @@ use std::os::fd::AsFd;
 use lease::FileId;
 
 use super::MARK_XATTR;
-use crate::data::late_errors::LateErrors;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::acl::Acl;
@@ -45,7 +44,7 @@ impl Handle {
 
     /// Gives a copy in this bin the permissions that its original has now.
     pub(super) fn update_copy(&self, copy: &Directory, path: &SmbPath, original: &[u8]) -> Result<()> {
-        if self.volume.descriptor(copy, copy.id, Kind::Directory, &LateErrors::default())? == original || !is_copy(copy, self.id)? {
+        if copy.descriptor()? == original || !is_copy(copy, self.id)? {
             return Ok(());
         }
         let handle = Some(self.volume.open_file(path, false)?).filter(|handle| handle.id == copy.id).ok_or(Error::PathNotFound)?;

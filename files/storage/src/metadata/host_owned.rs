@@ -1,0 +1,103 @@
+//! With Windows permissions: the protection that the host or Samba has given a file without an ACL
+//! of ours.
+//!
+//! A node may be able to open files that its clients must not. So the volume gives the Unix
+//! permissions of another user's file in place of its descriptor. They are never stored.
+
+use std::os::fd::AsFd;
+
+use lease::FileId;
+
+use super::extra::Extra;
+use super::unix::UnixRights;
+use super::{identity, xattr};
+use crate::error::Result;
+use crate::samba::ntacl;
+use crate::sys::Statx;
+use crate::volume::Volume;
+
+/// The byte that precedes encoded [`UnixRights`]. A descriptor begins with its revision, 1.
+const OF_HOST_USER: u8 = 0xfe;
+/// SE_DACL_PRESENT, in the third byte of a descriptor (MS-DTYP 2.4.6).
+const DACL_PRESENT: u8 = 0x04;
+
+/// Tells the node's own files from those of the host's users.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct NodeUser {
+    uid: u32,
+    /// The owner of the hidden folder. Storage that squashes root gives the node's files that uid,
+    /// and a node that runs as root may once have run as another user.
+    first_uid: u32,
+    top_inode: u64,
+}
+
+impl NodeUser {
+    pub(crate) fn new(top: &Statx, hidden: Option<impl AsFd>) -> Result<NodeUser> {
+        let uid = rustix::process::geteuid().as_raw();
+        let first_uid = match hidden {
+            Some(hidden) => identity::facts(hidden)?.stx_uid,
+            None => uid,
+        };
+        Ok(NodeUser { uid, first_uid, top_inode: top.stx_ino })
+    }
+
+    /// A top folder of root counts as the node's, because Kubernetes hands volumes over so.
+    pub(crate) fn owns(self, facts: &Statx) -> bool {
+        [self.uid, self.first_uid].contains(&facts.stx_uid) || facts.stx_uid == 0 && facts.stx_ino == self.top_inode
+    }
+}
+
+impl UnixRights {
+    /// The permissions of a host user's file, if a volume with Windows permissions has given these
+    /// bytes as the file's descriptor.
+    pub fn of_host_user(descriptor: &[u8]) -> Option<UnixRights> {
+        descriptor.strip_prefix(&[OF_HOST_USER]).map(UnixRights::decode)
+    }
+}
+
+/// A damaged descriptor counts as an ACL, which admits only administrators.
+fn has_acl(descriptor: &[u8]) -> bool {
+    match descriptor {
+        [] => false,
+        [1, _, control, ..] => control & DACL_PRESENT != 0,
+        _ => true,
+    }
+}
+
+impl Volume {
+    /// The descriptor that counts for an open file. A caller that has the file's `facts` saves a
+    /// call to the storage.
+    pub(crate) fn windows_descriptor(&self, file: impl AsFd, id: FileId, facts: Option<&Statx>) -> Result<Vec<u8>> {
+        let stored = self.extra(&file, id, Extra::SecurityDescriptor)?;
+        if has_acl(&stored) {
+            return Ok(stored);
+        }
+        let facts = match facts {
+            Some(facts) => *facts,
+            None => identity::facts(&file)?,
+        };
+        let is_own = self.node_user().owns(&facts);
+        if is_own && !stored.is_empty() {
+            return Ok(stored);
+        }
+        let names = xattr::Names::of(&file)?;
+        let of_samba = self.acl_attribute_among(&names);
+        if is_own && of_samba.is_none() {
+            return Ok(stored);
+        }
+        let mut rights = UnixRights::of_host(&file, &facts, &names)?;
+        if let Some(name) = of_samba
+            && let Some(value) = xattr::get(&file, name)?
+        {
+            // A chmod cancels Samba's ACL, but the mode of the node's own file protects nothing.
+            // So the ACL counts in any case.
+            rights.descriptor = ntacl::decode(&value, &rights).unwrap_or_default().0;
+        }
+        Ok(if is_own { rights.descriptor } else { [&[OF_HOST_USER], &rights.encode()[..]].concat() })
+    }
+
+    /// The descriptor in a file's bundle, if nothing else has to be read to know that it counts.
+    pub(crate) fn bundled_descriptor_if_final(&self, bundled: Option<Vec<u8>>, facts: &Statx) -> Option<Vec<u8>> {
+        bundled.filter(|descriptor| !self.is_unix() && (has_acl(descriptor) || self.node_user().owns(facts)))
+    }
+}
