@@ -104,11 +104,12 @@ def check_the_pages_ask_before_a_risk() -> None:
         equal(outcome(Smb, "bob", "data"), "ACCESS_DENIED")
 
 
-def check_private_files_keep_their_share_from_losing_its_permissions() -> None:
+def check_private_files_stay_private_without_unix_permissions() -> None:
     with serving("permissions=unix") as (cluster, top):
         put(top / "pay", "private", 0o600)
-        cluster.refused("pay belongs to uid 1001", "apply", "-", text=f'partial = true\n[[share]]\nname = "data"\npath = "{top}"\n')
         has(cluster.do("share", "set", "data", "permissions=windows"), "warning: share 'data': owners and modes no longer protect")
+        until("the share is served again", lambda: outcome(lambda: Smb("alice", "data").get("pay")) == "OK")
+        equal(outcome(Smb("bob", "data").get, "pay"), "ACCESS_DENIED")
 
 
 def check_a_bin_keeps_its_files_during_the_grace() -> None:
@@ -217,10 +218,10 @@ def check_special_files_have_owners_with_windows_permissions() -> None:
             alice.make_folder("data", "own")
             alice.on("data/own", CREATE, words(SYMLINK), opaque("target"), opaque("link"), words(0, 0))
             alice.on("data/own", CREATE, words(PIPE), opaque("pipe"), with_mode(0o600))
-            equal([mode_and_owner(bob, f"data/own/{name}") for name in ("link", "pipe")], [(0o777, 1001), (0o600 if user == AS_ROOT else 0o777, 1001)])
+            equal([mode_and_owner(bob, f"data/own/{name}") for name in ("link", "pipe")], [(0o777, 1001), (0o600, 1001)])
             os.mknod(device := top / "device", stat.S_IFCHR | 0o600, os.makedev(1, 3))
-            bob.chmod("data/device", 0o666)
-            bob.chmod("data/own/pipe", 0o666)
+            outcome(bob.chmod, "data/device", 0o666)
+            equal(outcome(bob.chmod, "data/own/pipe", 0o666), "PERM")
             equal({path.stat().st_mode & 0o777 for path in (device, top / "own/pipe")}, {0o600})
             smb = Smb("alice", "data")
             with smb.opened("own", MAY_SET_LIST) as folder:

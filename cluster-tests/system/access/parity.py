@@ -101,7 +101,10 @@ def make_tree(top: Path, name: str, permissions: str, chance: random.Random) -> 
             classes = [chance.choice([0, 5, 7, 7] if path.is_dir() else [0, 4, 6]) for _ in range(3)]
             os.chown(path, chance.choice([*USERS.values()]), chance.choice([STAFF, 1003]))
             path.chmod(classes[0] << 6 | classes[1] << 3 | classes[2] | chance.choice([0, 0o1000 * (path.is_dir() and classes[0] > 0)]))
-        elif chance.random() < 0.6:
+            continue
+        # The mode of the node's own file does not count, and every user may give it an ACL.
+        os.chown(path, 0, 0)
+        if chance.random() < 0.6:
             entries = [(unix_user(uid), chance.choice([READING, CHANGING, ADDING, ALL])) for uid in USERS.values() if chance.random() < 0.7]
             with maker.opened(str(path.relative_to(top)), MAY_SET_LIST) as file:
                 maker.set_list(file, (unix_user(1000), ALL), *entries)

@@ -57,7 +57,9 @@ def check_groups_names_and_the_list_of_shares() -> None:
         cluster.settle()
         for protection in ("sign -m SMB2_10", "encrypt -m SMB3_02", "sign", "encrypt --option=clientsmb3encryptionalgorithms=AES-256-GCM"):
             has(smbclient("ls", *f"--client-protection={protection}".split()), WORKS)
+        kinit("Administrator")
         cacls("plans", "/", "--set", r"REVISION:1,ACL:EXAMPLE\engineers:ALLOWED/OI|CI/FULL")
+        kinit("alice")
         has(cacls("plans", "/", "--numeric"), sid("engineers"))
         smbclient("mkdir d", share=f"{NAS}/plans")
         has(cacls("plans", "d"), r"OWNER:EXAMPLE\alice", r"ACL:EXAMPLE\engineers:ALLOWED", r"GROUP:BUILTIN\Users")

@@ -285,7 +285,7 @@ class Cluster(contextlib.ExitStack):
         """Adds a share in a new folder of root. All nodes have to serve it at once."""
         (self.root / name).mkdir()
         added = self.do("share", "add", name, "--path", self.root / name, *keys, on=on)
-        assert "warning" not in re.sub("warning: (no fence protects|.* unless you set permissions=unix)", "", added), added
+        assert "warning" not in added.replace("warning: no fence protects", ""), added
         return self.root / name
 
     def open_share(self, name: str, *keys: str, path: str = "") -> Path:

@@ -3,15 +3,17 @@
 import os
 import stat
 from functools import partial
+from pathlib import Path
 
 from harness import guest_steps
-from harness.cluster import Cluster
+from harness.client import ALL
+from harness.cluster import AS_USER, NETWORK, NODE_UID, Cluster
 from harness.guest import Linux, booted
 from harness.host import each, equal, has, run
 from harness.kinds import exporting
 from harness.options import OPTIONS
 from harness.raw import outcome
-from harness.raw_smb import Smb
+from harness.raw_smb import MAY_SET_LIST, Smb, unix_user
 
 UNCACHED = "vers=4.2,actimeo=0,lookupcache=none"
 ANN, BOB, STEPS = 1001, 1002, 300
@@ -29,12 +31,11 @@ echo Y >/proc/fs/nfsd/v4_end_grace || true
 """
 
 
-def like_the_kernels_server(cluster: Cluster, linux: Linux) -> None:
-    run("sh", "-ec", guest_steps.preparation(cluster.export("random", "permissions=unix")))
-    linux.run(KERNEL_SERVER + guest_steps.preparation("/run/peer"))
-    points = [linux.mount(source, UNCACHED) for source in ("10.0.0.1:/random", "127.0.0.1:/")]
+def like_the_kernels_server(linux: Linux, mounted: Path, has_posix_acls: bool) -> None:
+    linux.run(KERNEL_SERVER + guest_steps.preparation("/run/peer", has_posix_acls))
+    points = [mounted, linux.mount("127.0.0.1:/", UNCACHED)]
     done: list[str] = []
-    for step in guest_steps.random_steps(OPTIONS.seed, STEPS):
+    for step in guest_steps.random_steps(OPTIONS.seed, STEPS * OPTIONS.rounds, has_posix_acls):
         ours, theirs = (linux.call(guest_steps.outcome, point, step) for point in points)
         assert ours == theirs, "\n".join([*done[-25:], f"{step}: {ours}, and Linux' server has {theirs}"])
         done += [f"{step}: {ours}"] * (ours not in ("refused", "missing"))
@@ -49,6 +50,10 @@ def below_an_inheritable_entry(cluster: Cluster, linux: Linux, permissions: str)
     equal(linux.run(f"stat -c %a {key}; test ! -x {team}/plan", ANN), "600")
     linux.run(f"echo more >>{team}/plan", BOB)
     linux.fails(f"cat {key} || nfs4_setfacl -s A::EVERYONE@:R {key}", BOB)
+    linux.run(f"chmod 600 {team}/plan", ANN)
+    linux.fails(f"cat {team}/plan || echo more >>{team}/plan", BOB)
+    linux.run(f"chmod 660 {team}/plan", ANN)
+    linux.run(f"echo more >>{team}/plan", BOB)
     linux.run(f"nfs4_setfacl -s D::{BOB}:r,A::EVERYONE@:RWX {team}/plan", ANN)
     linux.fails(f"cat {team}/plan", BOB)
 
@@ -66,12 +71,34 @@ def root_gives_files_away(cluster: Cluster, linux: Linux) -> None:
     point, bob = linux.mount("10.0.0.1:/default", UNCACHED), Smb("bob", "default", cluster.host(2))
     linux.run(f"cd {point}; mkdir -m 700 data; chown {ANN}:{ANN} data; install -o 33 -g 33 -m 640 /etc/hosts /run/kept; cp -a /run/kept .")
     linux.run(f"cd {point}/data; umask 022; touch plain; cp /bin/true program; ./program", ANN)
-    equal(linux.run(f"cd {point}; stat -c %a:%u kept data data/*").split(), ["640:33", f"700:{ANN}", f"666:{ANN}", f"777:{ANN}"])
+    equal(linux.run(f"cd {point}; stat -c %a:%u kept data data/*").split(), ["640:33", f"700:{ANN}", f"644:{ANN}", f"755:{ANN}"])
     linux.fails(f"cat {point}/data/plain", BOB)
     equal({outcome(bob.get, path) for path in ("data/plain", "data/missing")}, {"ACCESS_DENIED"})
     linux.run(f"chmod 755 {point}/data")
-    bob.put("data/plain")
+    equal([outcome(bob.get, "data/program"), outcome(bob.put, "data/plain"), outcome(bob.put, "data/new")], ["OK", "ACCESS_DENIED", "ACCESS_DENIED"])
     linux.run(f"chmod 0 {point}/data; rm -r {point}/data")
+
+
+def a_closed_folder_protects_a_public_mode(cluster: Cluster, linux: Linux) -> None:
+    cluster.export("closed")
+    point = linux.mount("10.0.0.1:/closed", UNCACHED)
+    ann, bob = Smb("ann", "closed", cluster.host(2)), Smb("bob", "closed", cluster.host(3))
+    linux.run(f"cd {point}; mkdir by-nfs by-smb; nfs4_setfacl -s A:fd:OWNER@:RWX by-nfs", ANN)
+    with ann.opened("by-smb", MAY_SET_LIST) as folder:
+        ann.set_list(folder, (unix_user(ANN), ALL))
+    for name in ("by-nfs", "by-smb"):
+        linux.run(f"cd {point}; echo pay >{name}/file; chmod 644 {name}/file", ANN)
+        linux.fails(f"cat {point}/{name}/file", BOB)
+        equal([outcome(client.get, f"{name}/file") for client in (ann, bob)], ["OK", "ACCESS_DENIED"])
+
+
+def a_writer_sets_only_the_present_time(cluster: Cluster, linux: Linux) -> None:
+    cluster.export("times")
+    file = linux.mount("10.0.0.1:/times", UNCACHED) / "file"
+    linux.run(f"install -o {ANN} -g {BOB} -m 660 /dev/null {file}")
+    linux.run(f"touch {file}", BOB)
+    linux.fails(f"touch -d 2001-01-01 {file}", BOB)
+    linux.run(f"touch -d 2001-01-01 {file}", ANN)
 
 
 def open_and_close(client: Smb, path: str, access: int) -> None:
@@ -114,12 +141,24 @@ def check_modes() -> None:
             cluster.do("user", "add", name, f"uid={uid}", f"gid={uid}")
         cluster.do("group", "add", "staff", "gid=2001", "members=ann")
         steps = [partial(step, cluster, linux) for step in (a_denial_binds_the_host_and_spares_other_groups, root_gives_files_away, only_allowed_users_get_in)]
+        steps += [partial(step, cluster, linux) for step in (a_closed_folder_protects_a_public_mode, a_writer_sets_only_the_present_time)]
         for permissions in ("unix", "windows"):
             steps.append(partial(below_an_inheritable_entry, cluster, linux, permissions))
             steps += [partial(chmod_over_smb, cluster, linux, permissions, options) for options in ("cifsacl", "modefromsid", "modefromsid,idsfromsid")]
         each(*steps)
 
 
-def check_random_operations_end_as_on_the_kernels_server() -> None:
+def check_unix_permissions_end_as_on_the_kernels_server() -> None:
     with exporting() as cluster, booted() as linux:
-        like_the_kernels_server(cluster, linux)
+        run("sh", "-ec", guest_steps.preparation(cluster.export("random", "permissions=unix"), has_posix_acls=True))
+        like_the_kernels_server(linux, linux.mount("10.0.0.1:/random", UNCACHED), has_posix_acls=True)
+
+
+def check_a_default_share_without_root_ends_as_on_the_kernels_server() -> None:
+    with Cluster(machines=True, user=AS_USER) as cluster, booted() as linux:
+        cluster.form()
+        os.chown(cluster.root, NODE_UID, NODE_UID)
+        cluster.do("share", "add", "random", "--in", cluster.root, NETWORK, "nfs_root_squash=false")
+        mounted = linux.mount("10.0.0.1:/random", UNCACHED)
+        linux.run(guest_steps.preparation(mounted, has_posix_acls=False))
+        like_the_kernels_server(linux, mounted, has_posix_acls=False)

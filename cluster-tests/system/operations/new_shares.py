@@ -79,15 +79,6 @@ def check_a_node_without_root_makes_a_share_for_linux() -> None:
         cluster.fails("cannot write to", "share", "add", "new", "--in", put(cluster.root / "closed", None, 0o755), "--dry-run")
 
 
-def check_a_former_share_warns_of_the_private_files_that_it_exposes() -> None:
-    with Cluster(user=AS_ROOT) as cluster:
-        cluster.form()
-        top = cluster.open_share("old", "permissions=windows")
-        cluster.do("share", "remove", "old")
-        put(top / "private", mode=0o600)
-        has(cluster.do("share", "add", "new", "--path", top), "warning", "has the mode 0600")
-
-
 def check_a_name_that_smb_forbids_is_found_as_the_host_has_it() -> None:
     with Cluster(user=AS_ROOT) as cluster:
         cluster.form()

@@ -195,13 +195,12 @@ def follow(heading: str, nodes: Cluster, samba: Samba) -> None:
             assert line.startswith(("cp /usr/share/tenure/", "systemctl daemon-reload", "systemctl restart tenure")), line
 
 
-def refuses_to_guess(nodes: Cluster, top: Path) -> None:
+def keeps_private_files_without_the_key(nodes: Cluster, top: Path) -> None:
     (top / "other/private").mkdir(0o700, parents=True)
     os.chown(top / "other/private", 61001, 61001)
-    added = nodes.ask("share", "add", "other", "--path", str(top / "other"))
-    assert all(part in added for part in ("does not serve", "other/private", '"unix"', '"windows"')), added
-    nodes.ask("share", "set", "other", "permissions=windows")
+    nodes.ask("share", "add", "other", "--path", str(top / "other"))
     until("the share is served", lambda: status(connect, nodes.host(2), "alice", "other") == OK)
+    assert status(connect(nodes.host(2), "alice", "other").listing, "private") != OK
     nodes.ask("share", "remove", "other")
 
 
@@ -262,7 +261,7 @@ def checks_on(top: Path) -> Checks:
     with serving([folder("unused")] * 3, top=f'share_roots = ["{top}"]') as nodes:
         nodes.client(1)
         yield "from Samba: no right is gained or lost", partial(there, nodes, samba)
-        yield "from Samba: a folder with permissions needs the key", partial(refuses_to_guess, nodes, top)
+        yield "from Samba: a folder with permissions needs the key", partial(keeps_private_files_without_the_key, nodes, top)
         yield "from Samba: owners and modes stay true", partial(keeps_the_host_true, nodes, top)
         yield "from Samba: hide unreadable binds notifications", partial(tells_only_of_readable_files, nodes)
         yield "from Samba: the way back", partial(back, nodes, samba)

@@ -26,7 +26,7 @@ from smb import protocol
 
 # The shares beside `share`. docs/permissions.md closes `projects` to all but one group, which alice is in.
 SHARES = {"open": "anonymous = true", "fixed": "anonymous = true\nread_only = true", "available": "continuously_available = true", "projects": ""}
-USERS = f"bob:{SECRET}\nalice:{SECRET}::S-1-5-21-1-2-3-2001\n"
+USERS = f"bob:{SECRET}\nalice:{SECRET}::S-1-5-21-1-2-3-2001,S-1-5-32-544\n"
 FIXED_TEXT, REFUSAL = "nobody changes this\n", "NT_STATUS_"
 # The first dialect has no leases, and is served without.
 DIALECTS = ("SMB2_02", "SMB2_10", "SMB3_00", "SMB3_02", "SMB3_11")

@@ -1,0 +1,70 @@
+"""With Windows permissions, what the host or a copy has left unknown stays closed (docs/permissions.md)."""
+
+import os
+import shutil
+
+from harness.client import ALL
+from harness.cluster import AS_ROOT, EXPORTED, UIDS, Cluster, put
+from harness.host import equal, has, run, until
+from harness.raw import outcome
+from harness.raw_nfs import Nfs
+from harness.raw_smb import MAY_SET_LIST, Smb, descriptor, unix_user
+
+DENIED = "ACCESS_DENIED"
+
+
+def samba_acl(uid: int) -> bytes:
+    """Version 1 of Samba's attribute, whose offsets count from its own start."""
+    plain = descriptor((unix_user(uid), ALL))
+    offsets = [int.from_bytes(plain[at : at + 4], "little") for at in range(4, 20, 4)]
+    moved = b"".join((offset and offset + 8).to_bytes(4, "little") for offset in offsets)
+    return bytes([1, 0, 1, 0, 0, 0, 2, 0]) + plain[:4] + moved + plain[20:]
+
+
+def check_a_file_of_another_host_user_is_no_more_open_than_its_mode() -> None:
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        top = cluster.add_share("data", EXPORTED)
+        alice, bob, over_nfs = Smb("alice", "data"), Smb("bob", "data"), Nfs(UIDS["bob"])
+        put(top / "private", mode=0o600)
+        put(top / "public", mode=0o644)
+        put(put(top / "closed", None, 0o700) / "inside", mode=0o644)
+        run("setfacl", "-m", f"u:{UIDS['bob']}:-", put(top / "listed", mode=0o644))
+        alice.put("given")
+        os.chown(top / "given", UIDS["alice"], UIDS["alice"])
+        (top / "given").chmod(0o600)
+        (top / "of-samba").write_text("old")
+        os.setxattr(top / "of-samba", "user.NTACL", samba_acl(UIDS["alice"]))
+        for name in ("private", "closed/inside", "listed", "given", "of-samba"):
+            equal((name, outcome(alice.get, name), outcome(bob.get, name), outcome(over_nfs.read, f"data/{name}")), (name, "OK", DENIED, "ACCESS"))
+        equal([outcome(bob.get, "public"), outcome(bob.put, "public"), outcome(bob.open, "public", MAY_SET_LIST)], ["OK", DENIED, DENIED])
+        has(cluster.do("share", "why", "data/private", "--user", "bob"), "belongs to uid 1001", "0600")
+        Nfs(UIDS["alice"]).chmod("data/private", 0o644)
+        equal(bob.get("private"), b"old")
+
+
+def check_only_an_administrator_changes_the_acl_of_a_new_top_folder() -> None:
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        cluster.do("group", "add", "administrators", "members=alice")
+        (cluster.add_share("outer") / "inner").mkdir()
+        cluster.open_share("inner", path="outer/inner")
+        for share in ("outer", "inner"):
+            equal([outcome(Smb(user, share).open, "", MAY_SET_LIST) for user in ("alice", "bob")], ["OK", DENIED])
+            Smb("bob", share).put("file")
+
+
+def check_a_copy_without_extended_attributes_is_not_served() -> None:
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        top = cluster.add_share("data")
+        Smb("alice", "data").put("file")
+        cluster.stop(1)
+        run("cp", "-RP", "--preserve=mode,ownership", top, cluster.root / "copy")
+        shutil.rmtree(top)
+        (cluster.root / "copy").rename(top)
+        cluster.start(1)
+        cluster.until_problem(1, "has lost its extended attributes")
+        assert outcome(Smb, "bob", "data") != "OK"
+        run("sh", "-c", f"rm -r {top}/.tenure/generation-*")
+        until("the share is served", lambda: outcome(Smb, "bob", "data") == "OK")
