@@ -11,6 +11,7 @@ from harness.cluster import AS_USER, NETWORK, NODE_UID, Cluster
 from harness.guest import Linux, booted
 from harness.host import each, equal, has, run
 from harness.kinds import exporting
+from harness.machines import bridge
 from harness.options import OPTIONS
 from harness.raw import outcome
 from harness.raw_smb import MAY_SET_LIST, Smb, unix_user
@@ -155,10 +156,12 @@ def check_unix_permissions_end_as_on_the_kernels_server() -> None:
 
 
 def check_a_default_share_without_root_ends_as_on_the_kernels_server() -> None:
-    with Cluster(machines=True, user=AS_USER) as cluster, booted() as linux:
+    bridge()
+    with Cluster(user=AS_USER) as cluster, booted() as linux:
+        cluster.hosts = ["10.0.0.100"]
         cluster.form()
         os.chown(cluster.root, NODE_UID, NODE_UID)
         cluster.do("share", "add", "random", "--in", cluster.root, NETWORK, "nfs_root_squash=false")
-        mounted = linux.mount("10.0.0.1:/random", UNCACHED)
+        mounted = linux.mount("10.0.0.100:/random", UNCACHED)
         linux.run(guest_steps.preparation(mounted, has_posix_acls=False))
         like_the_kernels_server(linux, mounted, has_posix_acls=False)

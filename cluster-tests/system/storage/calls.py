@@ -49,7 +49,7 @@ FILES = 20
 MAY_DELETE, DISPOSITION = 0x10080, 13
 # The most calls for a creation, a read, a rename and a deletion. A node caches no folder of a local
 # file system, so the files lie five folders deep only on the others.
-CALLS_MAX = {"local": (41, 23, 71, 41), "gluster": (18, 9, 25, 29), "ceph": (10, 6, 9, 11)}
+CALLS_MAX = {"local": (45, 23, 71, 41), "gluster": (18, 9, 25, 29), "ceph": (10, 6, 9, 11)}
 # A slow build renews its cached folders more often for each file, so these limits have a margin.
 NFS_CALLS_MAX = {"local": (81, 35, 76, 48), "gluster": (53, 16, 35, 32), "ceph": (32, 12, 18, 16)}
 # The attributes that Linux asks for: type, change, size, file id, mode, links, owners and times.

@@ -92,16 +92,18 @@ async fn a_client_that_changes_a_list_may_send_the_owner_back() {
     const PARTS: u8 = 7;
     let stage = Stage::set(smb::Limits::default()).await;
     let mut peer = Peer::connected(&stage).await;
-    peer.open_directory().await;
-    let top = peer.file_id;
-    let mut descriptor = peer.query_info(InfoType::Security, PARTS, top).await;
-    assert_eq!(peer.set_info(InfoType::Security, PARTS, top, &descriptor).await, NtStatus::SUCCESS);
-    assert_eq!(peer.query_info(InfoType::Security, PARTS, top).await, descriptor);
+    // A folder of the host has the administrators as its owner.
+    std::fs::create_dir(stage.folder.path().join("team")).expect("a folder");
+    let request = CreateRequest { options: CreateOptions::DIRECTORY_FILE, ..wanted("team", AccessMask::FILE_ALL, None) };
+    let (folder, _) = open(&mut peer, &request).await.expect("an open");
+    let mut descriptor = peer.query_info(InfoType::Security, PARTS, folder).await;
+    assert_eq!(peer.set_info(InfoType::Security, PARTS, folder, &descriptor).await, NtStatus::SUCCESS);
+    assert_eq!(peer.query_info(InfoType::Security, PARTS, folder).await, descriptor);
     // Somebody else: the last subauthority of the owner, which is the first part behind the header.
     let owner = 20;
     assert_eq!(descriptor[4..8], [owner, 0, 0, 0]);
     descriptor[usize::from(owner) + 12] ^= 1;
-    assert_eq!(peer.set_info(InfoType::Security, PARTS, top, &descriptor).await, NtStatus::INVALID_OWNER);
+    assert_eq!(peer.set_info(InfoType::Security, PARTS, folder, &descriptor).await, NtStatus::INVALID_OWNER);
     drop(peer);
     stage.strike().await;
 }
