@@ -158,8 +158,11 @@ def check_unix_permissions_end_as_on_the_kernels_server() -> None:
 def check_a_default_share_without_root_ends_as_on_the_kernels_server() -> None:
     bridge()
     with Cluster(user=AS_USER) as cluster, booted() as linux:
-        cluster.hosts = ["10.0.0.100"]
         cluster.form()
+        # The guest reaches this machine only at the address of the bridge.
+        cluster.stop(1)
+        cluster.edit(1, f"{cluster.host(1)}:2049", "10.0.0.100:2049")
+        cluster.settle(1)
         os.chown(cluster.root, NODE_UID, NODE_UID)
         cluster.do("share", "add", "random", "--in", cluster.root, NETWORK, "nfs_root_squash=false")
         mounted = linux.mount("10.0.0.100:/random", UNCACHED)
