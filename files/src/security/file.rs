@@ -6,7 +6,7 @@ use storage::{Extra, Handle, Kind};
 
 use super::descriptor::{DACL_PRESENT, Descriptor};
 use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT};
-use super::model::CONTROL;
+use super::model::{CONTROL, NEED_WRITE};
 use super::unix_marks::UnixMarks;
 use crate::config::ShareConfig;
 use crate::terms::AccessMask;
@@ -14,7 +14,10 @@ use crate::terms::AccessMask;
 /// A user's rights to a file. `own` is its stored descriptor, and `above` has those of its folders.
 pub(crate) fn allowed(share: &ShareConfig, token: &Token, own: &[u8], kind: Kind, above: &[Vec<u8>]) -> AccessMask {
     let own = Descriptor::kept(own).completed(share, above, kind);
-    let mut allowed = by_own_acl(share, token, &own, above);
+    let mut allowed = match kind {
+        Kind::File => by_own_acl(share, token, &own, above),
+        Kind::Directory => by_folders_acl(share, token, &own, above),
+    };
     let Some(folder) = above.last().map(|folder| Descriptor::kept(folder)) else { return allowed };
     let folder_decides = own.has_unix_rules() || folder.has_unix_rules();
     if !folder_decides && allowed.contains(AccessMask::DELETE | AccessMask::READ_ATTRIBUTES) {
@@ -43,6 +46,13 @@ fn by_own_acl(share: &ShareConfig, token: &Token, own: &Descriptor, above: &[Vec
     if closing_folder(share, token, own, above).is_some() { AccessMask::empty() } else { own.allows(token) }
 }
 
+/// Like [`by_own_acl`], for a folder. As in Unix, its `w` is of no use without its `x`.
+fn by_folders_acl(share: &ShareConfig, token: &Token, own: &Descriptor, above: &[Vec<u8>]) -> AccessMask {
+    let allowed = by_own_acl(share, token, own, above);
+    let is_closed = own.mode_limits_x() && !allowed.contains(AccessMask::EXECUTE);
+    if is_closed { allowed.difference(NEED_WRITE) } else { allowed }
+}
+
 /// The index of the folder whose Windows ACL keeps a user from a file with Unix rules.
 ///
 /// Windows lets everybody traverse a folder, but a mode such as 0644 relies on the folders above.
@@ -65,7 +75,7 @@ pub(super) fn own(share: &ShareConfig, token: &Token, handle: &Handle) -> storag
 /// All that he may do with the last of these folders: what each keeps, from the root of the share on.
 pub(crate) fn allowed_in(share: &ShareConfig, token: &Token, folders: &[Vec<u8>]) -> AccessMask {
     let (own, above) = folders.split_last().map_or((Descriptor::default(), folders), |(own, above)| (Descriptor::kept(own), above));
-    by_own_acl(share, token, &own.completed(share, above, Kind::Directory), above)
+    by_folders_acl(share, token, &own.completed(share, above, Kind::Directory), above)
 }
 
 /// FILE_ADD_FILE or FILE_ADD_SUBDIRECTORY.
