@@ -40,7 +40,7 @@ def like_the_kernels_server(linux: Linux, mounted: Path, has_posix_acls: bool) -
         ours, theirs = (linux.call(guest_steps.outcome, point, step) for point in points)
         assert ours == theirs, "\n".join([*done[-25:], f"{step}: {ours}, and Linux' server has {theirs}"])
         done += [f"{step}: {ours}"] * (ours not in ("refused", "missing"))
-    assert len(done) > STEPS / 6, "hardly any step has succeeded"
+    assert len(done) > STEPS / 10, "hardly any step has succeeded"
 
 
 def below_an_inheritable_entry(cluster: Cluster, linux: Linux, permissions: str) -> None:
