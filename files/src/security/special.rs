@@ -109,6 +109,10 @@ impl Share {
         if allowed.contains(AccessMask::DELETE) {
             allowed.insert(AccessMask::READ_ATTRIBUTES);
         }
+        if self.acts_as_owner_of_special(token, special)? == Some(true) {
+            // The owner of a file could get this right by changing its ACL, which this one lacks.
+            allowed.insert(AccessMask::FILE_GENERIC_READ);
+        }
         if special.has_owner && special.kind != SpecialKind::Symlink {
             // The data of a pipe or socket never passes through the server, so only its mode
             // protects that.
