@@ -103,7 +103,8 @@ pub(super) async fn was_done_before(
 /// Linux repeats such a request with its old FileId, or by path. It reconnects the handle before a
 /// new truncation, so a request through a connected handle is no repeat.
 pub(super) async fn was_truncated_before(context: &mut Context, open: &Open, set: &SetInfoRequest<'_>) -> Result<bool, NtStatus> {
-    if set.class != FileClass::EndOfFile.code() || !context.is_linux() || context.request_key().is_some() {
+    let is_linux = context.client_repeats_requests() && !context.is_mac();
+    if set.class != FileClass::EndOfFile.code() || !is_linux || context.request_key().is_some() {
         return Ok(false);
     }
     let (Ok(asked), Some(share)) = (EndOfFile::decode(set.data), context.share()) else { return Ok(false) };
