@@ -20,6 +20,8 @@ catalogSecret: ""
 catalogJob:
   # How long it tries while nodes start or refuse. Helm's --timeout, 5m by default, has to be longer.
   retrySeconds: 240
+  # Lets an upgrade or a rollback expose files or delete data, as `tenure apply --yes` does. An install always may.
+  acceptRisks: false
   resources:
     requests:
       cpu: 50m

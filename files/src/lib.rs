@@ -53,7 +53,7 @@ pub use rate::Rates;
 pub use recycle::Recycling;
 pub use rules::{ExportOptions, NfsSecurity, UnknownOption, UnknownSecurity};
 pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, UnixRules};
-pub use security::{Explanation, KerberosUser, Standing};
+pub use security::{Explanation, KerberosUser, PlannedUsers, Standing};
 pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
 pub use share::{Connecting, NotConnected, Share};
 pub use shares::{

@@ -244,7 +244,8 @@ impl ShareSpec {
     /// True if the lists let this user in.
     pub fn lists_admit(&self, token: &Token) -> bool {
         token.with_logon().all(|token| {
-            !could_include_user(&self.deny, token)
+            !token.is_barred()
+                && !could_include_user(&self.deny, token)
                 && self.allow.as_ref().is_none_or(|allow| names(allow, token) || names(&self.read, token))
         })
     }
@@ -289,7 +290,7 @@ impl ShareSpec {
     }
 
     /// True if a share that is served with these settings can go on with the others, without closing its opens.
-    pub(crate) fn can_become(&self, other: &ShareSpec) -> bool {
+    pub fn can_become(&self, other: &ShareSpec) -> bool {
         let fixed = |spec: &ShareSpec| (spec.share, spec.volume, spec.follow_symlinks, spec.early_answers, spec.scale_out);
         let acts = |spec: &ShareSpec| (spec.host_view(), spec.inside, spec.homes, spec.unix.guest_only);
         let forces_alike = self.unix.force_user.as_ref().map(Token::uid) == other.unix.force_user.as_ref().map(Token::uid);

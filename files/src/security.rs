@@ -43,5 +43,6 @@ pub(crate) use ids::{Ids, OfHost};
 pub use kerberos_user::KerberosUser;
 pub(crate) use mode::OwnerChange;
 pub use nfs_acl::Ace;
+pub use nfs_user::PlannedUsers;
 pub(crate) use private::OwnFolder;
 pub use standing::Standing;

@@ -74,7 +74,7 @@ spec:
             - |
               trap 'exit 143' TERM
               end=$(($(date +%s) + {{ $job.retrySeconds | default 240 | int }}))
-              until cat "$@" | tenure apply -; do
+              until cat "$@" | tenure apply -{{ if or .Release.IsInstall $job.acceptRisks }} --yes{{ end }}; do
                 [ "$(date +%s)" -lt "$end" ] || exit 1
                 sleep 3
               done

@@ -6,6 +6,7 @@ import pty
 import stat
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness.client import ALL
@@ -70,6 +71,19 @@ def check_a_risk_is_a_question_or_a_warning() -> None:
         logged(cluster.log, "groups: (not set) -> administrators", "allow: alice, bob -> (not set)")
 
 
+def check_a_script_exposes_and_deletes_only_with_yes() -> None:
+    with serving("allow=alice", "deny_write=bob") as (cluster, top):
+        before = cluster.do("export")
+        omitting = f'partial = true\n[[share]]\nname = "data"\npath = "{top}"\n'
+        for command in ("share set data allow=", "share remove data", "user remove bob", "apply -"):
+            refused = cluster.tenure(*command.split(), text=omitting, agrees=False)
+            has(refused.stderr, "warning: ", "Pass --yes")
+            equal((command, refused.returncode, cluster.do("export")), (command, 2, before))
+        for command in ("share set data allow+=bob", "share set data allow-=bbo", "share set data allow= --yes"):
+            equal((command, cluster.tenure(*command.split(), agrees=False).returncode), (command, 0))
+        equal(cluster.json("share", "show", "data")["allow"], [])
+
+
 def check_a_removed_user_comes_back_through_another_node() -> None:
     with serving("allow=bob", nodes=3) as (cluster, _):
         number = cluster.json("user", "remove", "bob")["number"]
@@ -85,10 +99,7 @@ def check_a_removed_user_comes_back_through_another_node() -> None:
 
 def check_the_pages_ask_before_a_risk() -> None:
     with serving("allow=alice") as (cluster, _):
-        cluster.do("user", "set", "alice", "groups=administrators")
-        cluster.do("web", "enable")
-        web = Forms(cluster.host(1))
-        until("the administrator logs on", web.log_on)
+        (web,) = logged_on(cluster, 1)
         form = {"action": "set", "kind": "share", "name": "data", "was.allow": "alice", "key.allow": "", "asks": "1"}
         equal(web.send("/shares?name=data", form), 200)
         has(web.text, "Confirm this change", "every other user can read and write")
@@ -102,6 +113,46 @@ def check_the_pages_ask_before_a_risk() -> None:
         has(web.text, "user alice", "allow: alice -&gt; (not set)")
         web.send("/changes", {"action": "undo", "number": str(cluster.json("change", "list")["changes"][-1]["number"]), "asks": "1"})
         equal(outcome(Smb, "bob", "data"), "ACCESS_DENIED")
+
+
+def logged_on(cluster: Cluster, count: int) -> list[Forms]:
+    """An administrator's browser at each of so many nodes."""
+    cluster.do("user", "set", "alice", "groups=administrators")
+    cluster.do("web", "enable")
+    browsers = [Forms(cluster.host(node)) for node in range(1, count + 1)]
+    for web in browsers:
+        until("the administrator logs on", web.log_on)
+    return browsers
+
+
+def confirmation(web: Forms, form: dict[str, str]) -> dict[str, str]:
+    """The form that the button under its plan sends."""
+    web.send("/shares", form)
+    return form | {"consent": web.text.split('name="consent" value="')[1].split('"')[0]}
+
+
+def check_an_old_confirmation_spares_a_new_share() -> None:
+    with serving() as (cluster, top):
+        (web,) = logged_on(cluster, 1)
+        removal = confirmation(web, {"action": "remove", "kind": "share", "name": "data", "asks": "1"})
+        cluster.do("share", "remove", "data")
+        cluster.do("share", "add", "data", "--path", top)
+        web.send("/shares", removal)
+        has(web.text, "The catalog has changed since", "Nothing has changed yet")
+        cluster.do("share", "show", "data")
+
+
+def check_only_one_of_two_administrators_changes_a_key() -> None:
+    with serving("comment=0", nodes=2) as (cluster, _), ThreadPoolExecutor() as pool:
+        browsers = logged_on(cluster, 2)
+        for turn in range(6):
+            form = {"action": "set", "kind": "share", "name": "data", "was.comment": cluster.json("share", "show", "data")["comment"], "asks": "1"}
+            forms = [form | {"key.comment": f"{turn} at {web.host}"} for web in browsers]
+            if turn % 2:
+                forms = [confirmation(web, own | {"asks": "always"}) for web, own in zip(browsers, forms, strict=True)]
+            list(pool.map(lambda web, own: web.send("/shares", own), browsers, forms))
+            told = [own["key.comment"] for web, own in zip(browsers, forms, strict=True) if "Changed the share" in web.text]
+            equal(told, [cluster.json("share", "show", "data")["comment"]])
 
 
 def check_private_files_keep_their_share_from_losing_its_permissions() -> None:
@@ -179,8 +230,8 @@ def check_lists_bind_squashed_and_removed_users() -> None:
         put(top / "plan")
         alice, bob = (Nfs(uid) for uid in UIDS.values())
         cluster.do("share", "set", "data", f"{EXPORTED}(all_squash)", "deny=bob", "deny_write=alice")
-        for _ in ("with the accounts", "without them"):
-            equal([outcome(bob.read, "data/plan"), outcome(alice.read, "data/plan"), outcome(alice.write, "data/plan")], ["ACCESS", "OK", "ROFS"])
+        for of_alice in (["OK", "ROFS"], ["ACCESS", "ACCESS"]):
+            equal([outcome(bob.read, "data/plan"), outcome(alice.read, "data/plan"), outcome(alice.write, "data/plan")], ["ACCESS", *of_alice])
             Nfs(1003).write("data/plan")
             cluster.do("apply", "-", text='complete = ["user"]')
 

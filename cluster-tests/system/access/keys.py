@@ -134,7 +134,8 @@ def check_sessions_metrics_and_closing_an_open() -> None:
         cluster.smbclient("share", "get missing /dev/null", node=2)
         metrics = cluster.page(2, "/metrics")
         has(metrics, 'share_written_bytes_total{share="share"} 5', 'share_errors_total{share="share",cause="other"} 1', 'share_request_seconds_bucket{')
-        until("the page shows the clients", lambda: re.search(r"<h1>nas</h1>.*Shares.*safe.*Traffic.*Clients.*alice.*Nodes", cluster.page(1, "/"), re.DOTALL))
+        until("the page shows the clients", lambda: re.search(r"<h1>nas</h1>.*Shares.*safe.*Traffic.*Clients.*have \d+ sessions.*Nodes", cluster.page(1, "/"), re.DOTALL))
+        assert "alice" not in cluster.page(1, "/") + metrics
 
         (opened,) = re.findall(r'"open": "(o\d+)"', cluster.do("file", "who", cluster.share / "a", "-o", "json"))
         has(cluster.do("file", "close", opened, "--yes"), r"share\a is closed")

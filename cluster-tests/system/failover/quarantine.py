@@ -102,7 +102,8 @@ def check_without_a_fence_files_wait_for_a_restart_or_for_an_operator() -> None:
         Smb("alice", "available", HOSTS[0]).make_folder("elsewhere")
         read = lose_n2_with_open_file(lab, "first")
         for text in (lab.ask("status"), lab.page(1, "/")):
-            has(text, "first", "No fence covers n2", "tenure fence confirm n2")
+            has(text, "No fence covers n2", "tenure fence confirm n2")
+        equal(["first'" in text for text in (lab.ask("status"), lab.page(1, "/"))], [True, False])
         Smb("alice", "available", HOSTS[0]).put("elsewhere/other")
         lab.settle()
         read.result(PATIENCE)

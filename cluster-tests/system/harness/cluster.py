@@ -236,16 +236,18 @@ class Cluster(contextlib.ExitStack):
         """What root has on the machine of a node of `form`."""
         return {"PATH": os.environ["PATH"], "TENURE_CONFIG": str(self.config(node))}
 
-    def tenure(self, *command: str | Path, on: int | None = None, text: str = "secret\n", certificate: Path | None = None) -> subprocess.CompletedProcess[str]:
+    def tenure(self, *command: str | Path, on: int | None = None, text: str = "secret\n", certificate: Path | None = None, agrees: bool = True) -> subprocess.CompletedProcess[str]:
         """Runs a command through the node `on`, or through any.
 
-        `text` is typed. With a `certificate`, the operator's machine has no node.
+        `text` is typed. With a `certificate`, the operator's machine has no node. An operator who
+        `agrees` confirms each risk of a change of the catalog.
         """
         if self.paths or certificate:
             tls = ("--tls", certificate) if certificate else self.tls
-            command, environment = (*command, *tls, "-e", ",".join(map(self.endpoint, [on] if on else self.nodes))), None
+            command, environment = (*command, *tls, "-e", ",".join(map(self.endpoint, [on] if on else self.nodes))), dict(os.environ)
         else:
             environment = self.environment(on or min(self.running, default=1))
+        environment["TENURE_ASSUME_YES"] = str(agrees)
         return subprocess.run([self.program, *command], env=environment, input=text, capture_output=True, text=True, timeout=3 * PATIENCE, check=False)
 
     def ask(self, *command: str | Path, on: int | None = None) -> str:

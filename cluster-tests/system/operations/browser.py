@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 
 from harness.browser import browsing
 from harness.client import CREATE, OK, status
@@ -74,9 +75,9 @@ def check_an_administrators_day() -> None:
 
         def has_traffic() -> bool:
             client.put("busy", b"text")
-            return 'class="figure">storage' in cluster.page(1, "/")
+            return re.search(r"The nodes have [1-9]", cluster.page(1, "/")) is not None
 
-        until("the status page shows traffic", has_traffic)
+        until("the status page counts the session", has_traffic)
         page.goto(f"http://{cluster.host(1)}:{cluster.web_port}/")
         web.look("status")
         web.visit("/files")

@@ -116,7 +116,7 @@ def check_the_readme_and_the_page_for_clients() -> None:
         for other in others:
             other.do(f"{join.replace('TOKEN', token)} && {enable}")
             token = first.do("tenure token").strip()
-        for line in [*share, "tenure share set projects nfs=10.0.0.0/24"]:
+        for line in [*share, "tenure share set projects nfs=10.0.0.0/24 --yes"]:
             first.do(line)
         until("a node has the address", lambda: holders(V4))
         mounts = {"readme": [mount], "smb": smb, "nfs": nfs}

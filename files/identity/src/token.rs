@@ -20,6 +20,7 @@ pub struct Token {
     logon: Option<Box<Token>>,
     member: OfDomain,
     only_reads: bool,
+    is_barred: bool,
 }
 
 /// The user and the groups that a controller has named, and a version of the domain's settings. The server rebuilds the token when those change.
@@ -46,6 +47,7 @@ impl Token {
             logon: None,
             member: OfDomain::default(),
             only_reads: false,
+            is_barred: false,
         }
     }
 
@@ -54,8 +56,17 @@ impl Token {
         let known = [&EVERYONE[..], &AUTHENTICATED_USERS, &NETWORK, &USERS];
         let ids: Vec<UnixId> = [&user].into_iter().chain(groups).filter_map(|sid| UnixId::of(sid.as_bytes())).collect();
         let groups = known.into_iter().chain(groups.iter().map(Sid::as_bytes)).map(<[u8]>::to_vec).collect();
-        Token { user, groups, uid: None, gids: Vec::new(), logon: None, member: OfDomain::default(), only_reads: false }
-            .with_ids(&ids)
+        Token {
+            user,
+            groups,
+            uid: None,
+            gids: Vec::new(),
+            logon: None,
+            member: OfDomain::default(),
+            only_reads: false,
+            is_barred: false,
+        }
+        .with_ids(&ids)
     }
 
     /// A guest on a share with Unix permissions: `nobody`, who is part of "everyone", as under smbd.
@@ -83,6 +94,17 @@ impl Token {
     /// True for a token from [`for_reading`](Token::for_reading).
     pub fn only_reads(&self) -> bool {
         self.only_reads
+    }
+
+    /// The token of a user whom no share may let in.
+    #[must_use]
+    pub fn barred(self) -> Token {
+        Token { is_barred: true, ..self }
+    }
+
+    /// True for a token from [`barred`](Token::barred).
+    pub fn is_barred(&self) -> bool {
+        self.is_barred
     }
 
     /// Hashes the SIDs and the ids, by which permissions judge the user.

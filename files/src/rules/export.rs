@@ -152,7 +152,9 @@ impl ExportOptions {
         let squash = |options: ExportOptions| options.squash.unwrap_or(Squash::Root);
         let has_other_ids = (self.anonymous_uid, self.anonymous_gid) != (other.anonymous_uid, other.anonymous_gid);
         let admits_more_ports = self.needs_privileged_port == Some(false) && other.needs_privileged_port != Some(false);
-        other.read_only && !self.read_only || squash(self) < squash(other) || has_other_ids || admits_more_ports
+        // A squashed user gets the files of the anonymous one, who may be anybody.
+        let lends_ids = squash(self) > squash(other) && (self.uid(0) != NOBODY || self.gid(0) != NOBODY);
+        other.read_only && !self.read_only || squash(self) < squash(other) || lends_ids || has_other_ids || admits_more_ports
     }
 
     /// The uid under which a client's user acts.
@@ -195,7 +197,7 @@ impl ShareSpec {
     }
 
     /// The options of the smallest exported network that has this client.
-    pub(crate) fn export_options(&self, client: Option<IpAddr>) -> ExportOptions {
+    pub fn export_options(&self, client: Option<IpAddr>) -> ExportOptions {
         let has_client = |network: &&IpNet| client.is_some_and(|client| network.contains(&client.to_canonical()));
         let network = self.nfs.iter().filter(has_client).max_by_key(|network| network.prefix_len());
         let options = network.and_then(|network| self.nfs_options.get(network)).copied().unwrap_or_default();

@@ -40,9 +40,14 @@ impl ShareSpec {
     ///
     /// The front ends ask for each request, and the file service asks again on each way to a file.
     pub fn lets_in(&self, token: &Token, origin: &Origin) -> bool {
-        match origin.protocol {
-            Protocol::Smb => self.admits(token) && self.admits_host(Some(origin.address)),
-            Protocol::Nfs => self.exports_to(origin.address) && self.lists_admit(token),
+        self.lets_in_from(token, origin.protocol, origin.address)
+    }
+
+    /// Like [`lets_in`](Self::lets_in), for the plan of a change, which has no connection.
+    pub fn lets_in_from(&self, token: &Token, protocol: Protocol, address: IpAddr) -> bool {
+        match protocol {
+            Protocol::Smb => self.admits(token) && self.admits_host(Some(address)),
+            Protocol::Nfs => self.exports_to(address) && self.lists_admit(token),
         }
     }
 }

@@ -14,6 +14,7 @@ use tenure_boxed::boxed;
 use super::ids::{Ids, NoIds};
 use crate::budget::{Charged, Client, Kept, OverBudget};
 use crate::error::{Error, Result};
+use crate::rules::ShareSpec;
 use crate::share::Share;
 
 /// How long the host's ids for a user are cached, so that not every request asks.
@@ -110,8 +111,16 @@ impl Share {
         if self.volume.is_unix() && lacks_ids() && !options.squashes(NOBODY) {
             token = Arc::new(Box::pin(user.with_host_ids(accounts, &token)).await?);
         }
+        Ok(accounts.under_export(&config, client, token))
+    }
+}
+
+impl Ids {
+    /// The token with which a proven user acts under the options of its client's network.
+    pub(super) fn under_export(&self, config: &ShareSpec, client: IpAddr, mut token: Arc<Token>) -> Arc<Token> {
+        let options = config.export_options(Some(client));
         if options.squashes(token.uid().unwrap_or(NOBODY)) {
-            let anonymous = accounts.token_of(&[UnixId::User(options.uid(0)), UnixId::Group(options.gid(0))]);
+            let anonymous = self.token_of(&[UnixId::User(options.uid(0)), UnixId::Group(options.gid(0))]);
             // The share's lists go on binding the real user.
             let listed = config.write.iter().chain(&config.allow).chain([&config.deny_write, &config.read, &config.deny]).flatten();
             token = Arc::new(
@@ -121,6 +130,6 @@ impl Share {
                     .standing_in_for(Token::clone(&token)),
             );
         }
-        Ok(if options.read_only { Arc::new(Arc::unwrap_or_clone(token).for_reading()) } else { token })
+        if options.read_only { Arc::new(Arc::unwrap_or_clone(token).for_reading()) } else { token }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use identity::Sid;
-use identity::auth::{Directory, DirectoryUser, sid_of_user};
+use identity::auth::{Directory, DirectoryUser};
 use identity::domain::{Domain, Query};
 use identity::unix::UnixId;
 use lease::{Catalog, case};
@@ -20,8 +20,7 @@ pub(super) const NOBODY: &str = "S-1-0-0";
 pub const ADMINISTRATORS: (&str, &str) = ("administrators", "S-1-5-32-544");
 /// Pairs of share keys. The first restricts an account. The second keeps that restriction for the
 /// account's Unix id, and admits nobody.
-pub(super) const RESTRICTIONS: [(&Key, &Key); 3] =
-    [(key::DENY, key::DENY), (key::DENY_WRITE, key::DENY_WRITE), (key::READ, key::DENY_WRITE)];
+const RESTRICTIONS: [(&Key, &Key); 3] = [(key::DENY, key::DENY), (key::DENY_WRITE, key::DENY_WRITE), (key::READ, key::DENY_WRITE)];
 /// The most warnings about accounts that one change gives.
 const WARNINGS_MAX: usize = 10;
 
@@ -40,6 +39,7 @@ impl Draft {
 
     /// Takes removed accounts out of the records that name them. Records of the kinds in `described` stay as their document has them.
     pub(super) fn forget(&mut self, removed: &[Record], described: &BTreeSet<Kind>) {
+        self.retire_names(removed);
         let names_of = |kinds: &[Kind]| -> BTreeMap<String, &Record> {
             removed.iter().filter(|record| kinds.contains(&record.kind)).map(|record| (case::fold(&record.name), record)).collect()
         };
@@ -66,7 +66,7 @@ impl Draft {
                     let gone = record.list(key).iter().filter(is_gone).cloned().collect();
                     record.set_list(key, changed_list(key, record.list(key), How::Take, gone));
                 }
-                // NFS needs no account, so the id of a removed one has to stay restricted.
+                // NFS clients go on sending the id of a removed account, so it has to stay restricted.
                 let restrictions = if before.text(key::NFS).is_some() { &RESTRICTIONS[..] } else { &[] };
                 for (from, to) in restrictions {
                     let accounts = before.list(from).iter().filter(is_gone).filter_map(|name| names.get(&case::fold(name)));
@@ -93,7 +93,7 @@ impl Draft {
                 )));
             }
             if account.text("sid").is_none() {
-                let sid = derived_sid(&account);
+                let sid = self.new_sid(&account);
                 account = account.with("sid", sid);
             }
             let groups: Result<Vec<String>, Refusal> =
@@ -102,7 +102,31 @@ impl Draft {
             self.put(account);
         }
         self.end_web_logons();
-        self.index_sids()
+        self.release_ids();
+        self.index_sids()?;
+        self.index_shared_uids();
+        Ok(())
+    }
+
+    /// Lets a uid that several users have lead to one who is still there. A disabled one comes
+    /// first, because an NFS request does not tell them apart.
+    fn index_shared_uids(&mut self) {
+        let mut uids = BTreeSet::new();
+        for (before, after) in self.changed_of(Kind::User) {
+            let [old, new] = [before.as_ref(), after].map(|user| Some((user?.parsed::<u32>("uid")?, user?.flag(key::DISABLED))));
+            if old != new {
+                uids.extend(old.into_iter().chain(new.filter(|(_, is_disabled)| *is_disabled)).map(|(uid, _)| uid));
+            }
+        }
+        let Some(first) = uids.first() else { return };
+        let only = if uids.len() == 1 { first.to_string() } else { String::new() };
+        for user in self.all_with(Kind::User, &only) {
+            let Some(uid) = user.parsed("uid").filter(|uid| uids.contains(uid)) else { continue };
+            let sid = UnixId::User(uid).sid().to_string();
+            if user.flag(key::DISABLED) || self.get(Kind::Sid, &sid).is_none() {
+                self.put(Record::new(Kind::Sid, sid).with("account", user.name));
+            }
+        }
     }
 
     /// Ends the browser logons of users who are removed or disabled, lose a group or get a new
@@ -194,15 +218,6 @@ impl Draft {
     }
 }
 
-/// The SID of an account whose operator names none. A user gets the one that a file of users would give, so that access lists go on working.
-fn derived_sid(account: &Record) -> String {
-    match (account.kind == Kind::User, case::same(&account.name, ADMINISTRATORS.0)) {
-        (true, _) => sid_of_user(&account.name).to_string(),
-        (false, true) => ADMINISTRATORS.1.to_owned(),
-        (false, false) => Sid::of_name(&format!("group:{}", case::fold(&account.name))).to_string(),
-    }
-}
-
 /// The uid of a user, or the gid of a group.
 pub(super) fn unix_id(account: &Record) -> Option<UnixId> {
     if account.kind == Kind::Group { account.parsed("gid").map(UnixId::Group) } else { account.parsed("uid").map(UnixId::User) }
@@ -210,14 +225,20 @@ pub(super) fn unix_id(account: &Record) -> Option<UnixId> {
 
 /// The SIDs of a user's groups, and those that stand for the Unix ids. The primary group comes before the others.
 pub(super) fn group_sids(catalog: &impl Records, user: &Record) -> Vec<Sid> {
-    let mut sids: Vec<Sid> = unix_id(user).into_iter().chain(user.parsed("gid").map(UnixId::Group)).map(UnixId::sid).collect();
-    for name in user.list("groups") {
-        match catalog.record(Kind::Group, name) {
-            Some(group) => sids.extend(group.parsed("sid").into_iter().chain(unix_id(&group).map(UnixId::sid))),
-            None => sids.extend(if case::same(name, ADMINISTRATORS.0) { ADMINISTRATORS.1 } else { name }.parse().ok()),
-        }
+    id_sids(user).chain(user.list("groups").iter().flat_map(|name| sids_of_group(catalog, name))).collect()
+}
+
+/// The SIDs that stand for a user's uid and primary gid.
+pub(super) fn id_sids(user: &Record) -> impl Iterator<Item = Sid> {
+    unix_id(user).into_iter().chain(user.parsed("gid").map(UnixId::Group)).map(UnixId::sid)
+}
+
+/// The SIDs that an item of a user's key `groups` gives that user.
+pub(super) fn sids_of_group(catalog: &impl Records, name: &str) -> Vec<Sid> {
+    match catalog.record(Kind::Group, name) {
+        Some(group) => group.parsed("sid").into_iter().chain(unix_id(&group).map(UnixId::sid)).collect(),
+        None => if case::same(name, ADMINISTRATORS.0) { ADMINISTRATORS.1 } else { name }.parse().into_iter().collect(),
     }
-    sids
 }
 
 /// A user of a file as a record.
@@ -233,7 +254,7 @@ pub fn user_record(user: &DirectoryUser) -> Record {
 /// The accounts of one version of the catalog, for logons. Each lookup decodes only the records that it needs.
 #[derive(Debug)]
 pub struct Accounts {
-    catalog: Catalog,
+    catalog: Draft,
     domain: Option<Domain>,
     files_imported: bool,
     admits_guests: bool,
@@ -241,36 +262,41 @@ pub struct Accounts {
 
 impl Accounts {
     pub fn new(catalog: Catalog, domain: Option<Domain>) -> Accounts {
-        let files_imported = Record::single(&catalog, Kind::Cluster).flag(key::FILES_IMPORTED);
-        let admits_guests = Record::single(&catalog, Kind::Server).flag(key::UNKNOWN_USERS_AS_GUESTS);
+        Accounts::of_draft(Draft::new(catalog), domain)
+    }
+
+    /// The accounts as they would be after a change.
+    pub(super) fn of_draft(catalog: Draft, domain: Option<Domain>) -> Accounts {
+        let files_imported = catalog.files_imported();
+        let admits_guests = catalog.single(Kind::Server).flag(key::UNKNOWN_USERS_AS_GUESTS);
         Accounts { catalog, domain, files_imported, admits_guests }
     }
 }
 
 impl Directory for Accounts {
     fn user(&self, name: &str) -> Option<DirectoryUser> {
-        let user = Record::find(&self.catalog, Kind::User, name).filter(|user| !user.flag(key::DISABLED))?;
+        let user = self.catalog.get(Kind::User, name).filter(|user| !user.flag(key::DISABLED))?;
         let groups = group_sids(&self.catalog, &user);
         Some(DirectoryUser::new(user.name.clone(), from_hex(user.text("password_hash")?)?, user.parsed("sid")?, groups))
     }
 
     fn identity(&self, name: &str) -> Option<identity::Token> {
-        let user = Record::find(&self.catalog, Kind::User, name)?;
+        let user = self.catalog.get(Kind::User, name)?;
         Some(identity::Token::of_user(user.parsed("sid")?, &group_sids(&self.catalog, &user)))
     }
 
     fn account(&self, query: &Query) -> Option<(String, Sid, bool)> {
         let name = match query {
-            Query::Sid(sid) => Record::find(&self.catalog, Kind::Sid, &sid.to_string())?.text("account")?.to_owned(),
+            Query::Sid(sid) => self.catalog.get(Kind::Sid, &sid.to_string())?.text("account")?.to_owned(),
             Query::Name { name, .. } => name.clone(),
         };
-        let account = [Kind::User, Kind::Group].into_iter().find_map(|kind| Record::find(&self.catalog, kind, &name))?;
+        let account = [Kind::User, Kind::Group].into_iter().find_map(|kind| self.catalog.get(kind, &name))?;
         Some((account.name.clone(), account.parsed("sid")?, account.kind == Kind::Group))
     }
 
     fn unix_ids(&self, sid: &Sid) -> Vec<UnixId> {
         let Some((name, _, is_group)) = self.account(&Query::Sid(sid.clone())) else { return Vec::new() };
-        let Some(account) = Record::find(&self.catalog, if is_group { Kind::Group } else { Kind::User }, &name) else {
+        let Some(account) = self.catalog.get(if is_group { Kind::Group } else { Kind::User }, &name) else {
             return Vec::new();
         };
         if is_group {
@@ -280,6 +306,14 @@ impl Directory for Accounts {
             group_sids(&self.catalog, &account).iter().filter_map(|sid| UnixId::of(sid.as_bytes())).collect();
         ids.sort_by_key(|id| matches!(id, UnixId::Group(_)));
         if let Some(UnixId::User(_)) = ids.first() { ids } else { Vec::new() }
+    }
+
+    fn is_disabled(&self, name: &str) -> bool {
+        self.catalog.get(Kind::User, name).is_some_and(|user| user.flag(key::DISABLED))
+    }
+
+    fn has_removed_user_with(&self, uid: u32) -> bool {
+        self.catalog.former_holder(UnixId::User(uid)).is_some()
     }
 
     fn replaces_file(&self) -> bool {

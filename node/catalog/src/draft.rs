@@ -1,6 +1,7 @@
 //! A catalog with edits that are not made yet, and the checks of the whole.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use lease::{Catalog, CatalogChange, CatalogKey, CatalogShares};
 use prost::Message as _;
@@ -12,8 +13,9 @@ use super::{Kind, Record, Refusal, key, shares};
 #[derive(Debug, Clone)]
 pub struct Draft {
     pub(super) base: Catalog,
-    /// The new records with their kinds. None removes one.
-    pub(super) edits: BTreeMap<CatalogKey, (Kind, Option<Record>)>,
+    /// The new records with their kinds. None removes one. A clone shares them, since there may be
+    /// 200,000.
+    pub(super) edits: Arc<BTreeMap<CatalogKey, (Kind, Option<Record>)>>,
     /// One sentence for each setting that probably does not do what its operator means.
     pub(super) slips: Vec<String>,
 }
@@ -37,7 +39,7 @@ impl Records for Draft {
 
 impl Draft {
     pub fn new(base: Catalog) -> Draft {
-        Draft { base, edits: BTreeMap::new(), slips: Vec::new() }
+        Draft { base, edits: Arc::default(), slips: Vec::new() }
     }
 
     pub fn base(&self) -> &Catalog {
@@ -45,7 +47,11 @@ impl Draft {
     }
 
     pub fn get(&self, kind: Kind, name: &str) -> Option<Record> {
-        self.edits.get(&kind.place(name)).map_or_else(|| Record::find(&self.base, kind, name), |(_, record)| record.clone())
+        let place = kind.place(name);
+        match self.edits.get(&place) {
+            Some((_, record)) => record.clone(),
+            None => Record::decode(kind, self.base.get(place)?),
+        }
     }
 
     /// The one record of a kind, with its defaults if there is none.
@@ -75,11 +81,12 @@ impl Draft {
 
     pub fn put(&mut self, record: Record) {
         let (kind, key) = (record.kind, record.place());
-        self.edits.insert(key, (kind, Some(record).filter(|record| !kind.is_single() || !record.has_defaults())));
+        Arc::make_mut(&mut self.edits)
+            .insert(key, (kind, Some(record).filter(|record| !kind.is_single() || !record.has_defaults())));
     }
 
     pub fn delete(&mut self, kind: Kind, name: &str) {
-        self.edits.insert(kind.place(name), (kind, None));
+        Arc::make_mut(&mut self.edits).insert(kind.place(name), (kind, None));
     }
 
     /// True if the nodes' files no longer count after this change.
@@ -93,6 +100,14 @@ impl Draft {
             .edits
             .iter()
             .map(|(key, (kind, after))| (self.base.get(*key).and_then(|bytes| Record::decode(*kind, bytes)), after.as_ref()));
+        both.filter(|(before, after)| before.as_ref() != *after)
+    }
+
+    /// The records of a kind that differ after the change, as they were and as they will be.
+    pub(super) fn changed_of(&self, kind: Kind) -> impl Iterator<Item = (Option<Record>, Option<&Record>)> {
+        let edits = self.edits.range(CatalogKey::first_of(kind as u8)..CatalogKey::first_of(kind as u8 + 1));
+        let both =
+            edits.map(move |(key, (_, after))| (self.base.get(*key).and_then(|bytes| Record::decode(kind, bytes)), after.as_ref()));
         both.filter(|(before, after)| before.as_ref() != *after)
     }
 
@@ -110,7 +125,7 @@ impl Draft {
 
     fn check_limits(&self, file_shares: usize) -> Result<(), Refusal> {
         let mut counts = BTreeMap::new();
-        for (key, (kind, after)) in &self.edits {
+        for (key, (kind, after)) in self.edits.iter() {
             let count = counts.entry(*kind).or_insert_with(|| self.base.count(*kind as u8));
             *count = *count + usize::from(after.is_some()) - usize::from(self.base.get(*key).is_some());
             let Some(record) = after else { continue };
@@ -141,7 +156,7 @@ impl Draft {
             let settings = self.all(Kind::Share).iter().filter_map(shares::lease_settings).collect();
             change.shares = Some(CatalogShares::new(settings, self.files_imported()));
         }
-        for (key, (_, record)) in self.edits {
+        for (key, (_, record)) in Arc::unwrap_or_clone(self.edits) {
             let bytes = record.map(|record| record.into_message().encode_to_vec());
             if bytes.as_deref() != self.base.get(key) {
                 change.edits.insert(key, bytes);

@@ -13,8 +13,8 @@ use super::slips::Setting;
 use super::{Draft, Kind, Record, Refusal, Type, quoted, values};
 
 /// The keys that keep their values if a document leaves them out.
-const KEPT_IF_OMITTED: [&str; 10] =
-    ["id", "sid", "uid", "gid", "password_hash", "keytab", "realm", "resolved", "literal_path", "unix_files"];
+const KEPT_IF_OMITTED: [&str; 11] =
+    ["id", "sid", "uid", "gid", "disabled", "password_hash", "keytab", "realm", "resolved", "literal_path", "unix_files"];
 
 /// How a setting changes a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,11 +55,14 @@ impl Draft {
         if record.kind == Kind::Domain {
             self.forget_computer();
         }
-        self.forget(&[record], &BTreeSet::new());
+        let removed = [record];
+        self.retire_ids(&removed);
+        self.forget(&removed, &BTreeSet::new());
         Ok(())
     }
 
-    /// Makes the records of each kind that the document describes equal to those in it. Ids, SIDs and secrets that it leaves out stay.
+    /// Makes the records of each kind that the document describes equal to those in it.
+    /// Ids, SIDs, secrets and the key `disabled` stay if it leaves them out.
     pub fn apply(&mut self, document: &Document) -> Result<(), Refusal> {
         let (mut listed, mut members) = (BTreeSet::new(), Members::new());
         for (kind, asked) in &document.records {
@@ -85,6 +88,7 @@ impl Draft {
         for record in &gone {
             self.delete(record.kind, &record.name);
         }
+        self.retire_ids(&gone);
         self.forget(&gone, &document.kinds);
         // The keys `groups` of the users count too.
         if document.kinds.contains(&Kind::User) {

@@ -48,6 +48,12 @@ pub fn list(catalog: &Catalog) -> Vec<pb::PastChange> {
     newest_first(catalog).into_iter().map(of_entry).collect()
 }
 
+/// The number of the newest change, which is the version of all that operators have set. 0 before
+/// the first change.
+pub(super) fn last_number(catalog: &Catalog) -> u64 {
+    Record::all(catalog, Kind::PastChange).map(|entry| number_of(&entry)).max().unwrap_or_default()
+}
+
 fn number_of(entry: &Record) -> u64 {
     entry.name.parse().unwrap_or_default()
 }

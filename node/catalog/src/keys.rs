@@ -36,6 +36,8 @@ pub enum Kind {
     Reversal = 14,
     /// The keys of the last share that has left a folder. It is named by that share's path.
     Vacated = 15,
+    /// The name or the Unix id of a removed account, named by the SID that follows from it.
+    Former = 16,
     User = CatalogKey::FIRST_SECRET_KIND,
     Domain = CatalogKey::FIRST_SECRET_KIND + 1,
     /// The certificate authority that `tenure init` has made.
@@ -181,6 +183,7 @@ impl Kind {
             Kind::PastChange => "change",
             Kind::Reversal => "reversal",
             Kind::Vacated => "vacated folder",
+            Kind::Former => "former",
             Kind::SecretReversal => "secret reversal",
         }
     }
@@ -225,6 +228,7 @@ impl Kind {
             | Kind::PastChange
             | Kind::Reversal
             | Kind::Vacated
+            | Kind::Former
             | Kind::SecretReversal
             | Kind::Authority => usize::MAX,
         }
@@ -254,6 +258,7 @@ impl Kind {
             | Kind::PastChange
             | Kind::Reversal
             | Kind::Vacated
+            | Kind::Former
             | Kind::SecretReversal
             | Kind::Token => &[],
         }

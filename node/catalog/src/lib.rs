@@ -8,6 +8,7 @@
     reason = "only Tenure uses this crate, so a name that says it all needs no comment"
 )]
 
+mod access;
 mod accounts;
 pub mod authority;
 pub mod certificates;
@@ -18,6 +19,7 @@ mod domain;
 mod draft;
 mod edit;
 mod exports;
+mod former;
 pub mod history;
 mod idmap;
 pub mod key;
@@ -28,6 +30,7 @@ mod permissions;
 pub mod plan;
 mod purpose;
 mod record;
+mod restrictions;
 mod retention;
 mod roles;
 mod shares;

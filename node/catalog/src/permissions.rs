@@ -2,10 +2,10 @@
 
 use files::{Homes, Permissions, Recycling, ShareSpec};
 use identity::Token;
-use lease::Catalog;
 use storage::Pattern;
 
 use super::accounts::{group_sids, unix_id};
+use super::draft::Records;
 use super::key::{self, Key};
 use super::{Draft, Kind, Record, Refusal, quoted, retention, values};
 
@@ -62,7 +62,7 @@ impl Draft {
 }
 
 /// Gives the SMB server's settings these keys, except for the lists of users.
-pub(super) fn read(share: &Record, catalog: &Catalog, spec: &mut ShareSpec) {
+pub(super) fn read(share: &Record, catalog: &impl Records, spec: &mut ShareSpec) {
     spec.permissions =
         share.text(key::PERMISSIONS).map(|which| if which == "unix" { Permissions::Unix } else { Permissions::Windows });
     spec.homes = share.text(key::HOMES).map(|which| if which == "all" { Homes::All } else { Homes::Own });
@@ -83,13 +83,14 @@ pub(super) fn read(share: &Record, catalog: &Catalog, spec: &mut ShareSpec) {
     (unix.inherit_acls, unix.inherit_mode) = (share.flag(key::INHERIT_ACLS), share.flag(key::INHERIT_PERMISSIONS));
     (unix.lists_only, unix.show_dot_files) = (share.flag(key::LISTS_ONLY), share.flag(key::SHOW_DOT_FILES));
     if let Some(name) = share.text(key::FORCE_USER) {
-        let token = Record::find(catalog, Kind::User, name)
+        let token = catalog
+            .record(Kind::User, name)
             .and_then(|user| Some(Token::of_user(user.parsed("sid")?, &group_sids(catalog, &user))));
         unix.force_user = token.filter(|token| token.uid().is_some());
         unix.missing_account = unix.force_user.is_none().then(|| name.to_owned());
     }
     if let Some((name, only_members)) = forced_group(share) {
-        unix.force_group = Record::find(catalog, Kind::Group, name).and_then(|group| group.parsed("sid").zip(group.parsed("gid")));
+        unix.force_group = catalog.record(Kind::Group, name).and_then(|group| group.parsed("sid").zip(group.parsed("gid")));
         unix.forces_only_members = only_members;
         unix.missing_account = unix.missing_account.take().or_else(|| unix.force_group.is_none().then(|| name.to_owned()));
     }

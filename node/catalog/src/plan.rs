@@ -6,15 +6,17 @@
 
 mod accounts;
 mod keys;
-mod lists;
+mod mounts;
 mod overlaps;
+mod rights;
+mod users;
 
 use std::collections::BTreeMap;
 
 use rpc::proto::v1 as pb;
 use sha2::{Digest as _, Sha256};
 
-use super::{Draft, Kind, Record, key};
+use super::{ChangedValues, Draft, Kind, Record, history, key};
 
 /// The steps that one answer has.
 const STEPS_MAX: usize = 1000;
@@ -71,7 +73,7 @@ impl Plan {
         for (before, after) in changed {
             plan.add_record(before.as_ref(), after, draft);
         }
-        lists::add_steps(&mut plan, draft);
+        rights::add_steps(&mut plan, draft);
         overlaps::add_steps(&mut plan, draft);
         plan
     }
@@ -136,12 +138,25 @@ impl Plan {
         self.counts.values().sum::<usize>() as u64
     }
 
-    /// A number that stands for exactly these risks, and is never 0. None without any risk.
-    pub fn consent(&self) -> Option<u64> {
-        let hash = self.risks_hash.clone().finalize();
-        let has_risk = self.counts.keys().any(|(_, is_risk)| *is_risk);
-        has_risk.then(|| u64::from_le_bytes(*hash.first_chunk().expect("SHA-256 has 32 bytes")) | 1)
+    pub fn has_risk(&self) -> bool {
+        self.counts.keys().any(|(_, is_risk)| *is_risk)
     }
+
+    /// A number that stands for these values and risks, on this version of the catalog. It is never
+    /// 0. The nodes' own records do not count, because they change while a person reads the plan.
+    pub fn consent(&self, draft: &Draft, values: &[ChangedValues]) -> u64 {
+        let mut hash = self.risks_hash.clone();
+        hash.update(history::last_number(draft.base()).to_le_bytes());
+        for ChangedValues { record, values } in values {
+            hash.update(format!("{record}\0{values}\0"));
+        }
+        u64::from_le_bytes(*hash.finalize().first_chunk().expect("SHA-256 has 32 bytes")) | 1
+    }
+}
+
+/// True for a step that exposes files or deletes data. A script has to agree to it with `--yes`.
+pub fn exposes_or_deletes(step: &pb::PlanStep) -> bool {
+    step.is_risk && step.effect != Effect::Caution.name()
 }
 
 /// True for a step that a script gets as a warning.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use files::{ServerRules, ShareConfig, ShareSpec};
 use identity::Sid;
+use identity::sid::NETWORK;
 use lease::{Catalog, ShareId, ShareSettings, VolumeId, case};
 use pool::PoolAddress;
 use smb::DIALECT_NAMES;
@@ -237,6 +238,11 @@ pub(super) fn lease_settings(share: &Record) -> Option<(ShareId, ShareSettings)>
 
 /// The settings for the SMB server. None for a share without a path, which only other SMB servers serve.
 pub fn share_spec(share: &Record, catalog: &Catalog) -> Option<ShareSpec> {
+    spec_in(share, catalog)
+}
+
+/// Like [`share_spec`], also for the catalog after a change.
+pub(super) fn spec_in(share: &Record, catalog: &impl Records) -> Option<ShareSpec> {
     let id = share.parsed(key::ID)?;
     let mut spec = ShareSpec::from(ShareConfig {
         name: share.name.clone(),
@@ -294,7 +300,7 @@ pub(super) fn listed_sid(share: &Record, catalog: &impl Records, name: &str) -> 
 }
 
 /// Gives the SMB server's settings the lists of users and groups.
-pub(super) fn read_lists(share: &Record, catalog: &impl Records, spec: &mut ShareSpec) {
+fn read_lists(share: &Record, catalog: &impl Records, spec: &mut ShareSpec) {
     let sids = |key: &Key| share.list(key).iter().filter_map(|name| listed_sid(share, catalog, name)).collect::<Vec<Sid>>();
     spec.allow = share.text(key::ALLOW).map(|_| sids(key::ALLOW));
     spec.read = sids(key::READ);
@@ -302,6 +308,14 @@ pub(super) fn read_lists(share: &Record, catalog: &impl Records, spec: &mut Shar
     spec.write = share.text(key::WRITE).map(|_| sids(key::WRITE));
     spec.deny_write = sids(key::DENY_WRITE);
     spec.unix.admins = sids(key::ADMINS);
+    // A name without a SID could be anybody's, so its restriction binds all who come over a network.
+    let has_unknown = |key: &Key| share.list(key).iter().any(|name| listed_sid(share, catalog, name).is_none());
+    if has_unknown(key::DENY) {
+        spec.deny.extend(Sid::decode(&NETWORK));
+    }
+    if has_unknown(key::DENY_WRITE) || has_unknown(key::READ) {
+        spec.deny_write.extend(Sid::decode(&NETWORK));
+    }
 }
 
 /// The address of a record. Its interface is empty if each node is to choose its own.

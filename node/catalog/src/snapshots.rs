@@ -35,8 +35,8 @@ pub fn meets(folder: &SnapshotFolder, path: &Path, share: &Path) -> bool {
     path.starts_with(share) || share.strip_prefix(path).is_ok_and(|below| folder.has(below))
 }
 
-pub(super) fn read(share: &Record, catalog: &lease::Catalog, spec: &mut ShareSpec) {
-    let schedule = Schedule::of(share).and_then(|_| Record::find(catalog, Kind::Schedule, share.text(key::ID)?));
+pub(super) fn read(share: &Record, catalog: &impl super::draft::Records, spec: &mut ShareSpec) {
+    let schedule = Schedule::of(share).and_then(|_| catalog.record(Kind::Schedule, share.text(key::ID)?));
     spec.schedule_problem = schedule.and_then(|schedule| schedule.text("problem").map(str::to_owned));
     spec.snapshots = snapshot_folder(share).and_then(Result::ok);
     spec.size = share.parsed(key::SIZE).map(|Capacity(bytes)| bytes);

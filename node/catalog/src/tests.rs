@@ -1,6 +1,8 @@
 //! Changes of the catalog on a real table, without a cluster.
 
 mod changes;
+mod identities;
+mod rights;
 
 use std::collections::BTreeMap;
 
@@ -18,6 +20,9 @@ use super::{Accounts, Draft, Kind, Record, Refusal, Type, changed_values, differ
 /// The SID of the only user of the domain, whose name is `stranger`.
 const STRANGER: &str = "S-1-5-21-1-2-3-1104";
 
+/// The only name to which the host gives a uid.
+const ON_HOST: &str = "daemon";
+
 /// Reads `KEY=VALUE`.
 fn setting(word: &str) -> pb::CatalogSetting {
     let (key, value) = word.split_once('=').unwrap();
@@ -29,13 +34,14 @@ struct Table {
     /// The time of the next change, in seconds since 1970.
     now: u64,
     last_plan: Plan,
+    last_consent: u64,
 }
 
 impl Table {
     fn new() -> Table {
         let mut state = State::new();
         drop(state.apply_action(&ActionEntry::new(LogTime::ZERO, None, Command::RaiseRules { level: CATALOG_SINCE }.into())));
-        Table { state, now: 1000, last_plan: Plan::default() }
+        Table { state, now: 1000, last_plan: Plan::default(), last_consent: 0 }
     }
 
     /// Returns the number of differences.
@@ -46,9 +52,11 @@ impl Table {
             .and_then(|()| draft.check(&[]))
             .and_then(|()| draft.resolve(&BTreeMap::from([("stranger".to_owned(), STRANGER.parse().unwrap())])))
             .and_then(|()| draft.check_shared_ids())
+            .and_then(|()| draft.check_restrictions(|name| Ok(name == ON_HOST)))
             .map_err(|refusal| refusal.to_string())?;
         let count = differences(&draft).1;
         self.last_plan = Plan::of(&draft);
+        self.last_consent = self.last_plan.consent(&draft, &changed_values(&draft));
         if count > 0 {
             let author = Author { who: "admin".to_owned(), address: "here".to_owned(), what: "a test".to_owned(), time: self.now };
             draft.add_to_history(&author, &changed_values(&draft)).unwrap();
@@ -96,7 +104,7 @@ const ALL: &[&str] = &[
     "user add Älice password=secret",
     "user add bob groups=administrators",
     "group add staff members=älice,BOB",
-    r#"share add Büro path=/srv//b/ allow=staff deny=s-1-5-32-546 comment="x"\' hosts=10.0.0.7/24;fd00::1 break-timeout=1min"#,
+    r#"share add Büro path=/srv//b/ allow=staff deny=s-1-5-32-546 comment="x"\' hosts=10.0.0.0/255.255.255.0;fd00::1 break-timeout=1min"#,
     "address add [FD00::50]/64 interface=eth0",
     "server set  min_dialect=SMB3_11 encrypt=yes",
 ];
@@ -216,6 +224,8 @@ fn a_wrong_change_is_refused_with_its_cause() {
         ("share set büro id=7", "cannot change"),
         ("share set büro encrypt=maybe", "true or false"),
         ("share set büro encrypt+=true", "no list"),
+        ("share set büro hosts=10.0.0.17/2", "10.0.0.17 for that one machine, or 0.0.0.0/2 for all"),
+        ("share set büro nfs=fd00::7/6(ro)", "fd00::7 for that one machine, or fc00::/6 for all"),
         ("share set büro hosts=pc7", "host names do not work"),
         ("share set büro early_answers=on continuously_available=on", "always waits for the log"),
         ("share remove c", "has no share 'c'"),

@@ -62,6 +62,7 @@ pub(super) fn named(kind: Kind, name: &str) -> Result<Record, String> {
         | Kind::PastChange
         | Kind::Reversal
         | Kind::Vacated
+        | Kind::Former
         | Kind::SecretReversal
         | Kind::Token => None,
     };
@@ -174,6 +175,12 @@ fn one(key: &str, of_type: Type, text: &str) -> Result<String, String> {
             .parse()
             .map(|address: PoolAddress| address.interface)
             .map_err(|_| wrong("the name of one interface, such as eth0")),
+        Type::Networks | Type::Exports if has_host_bits(exports::network_of(text)) => {
+            let written = exports::network_of(text);
+            let address = written.split('/').next().unwrap_or_default();
+            let whole = network(written).unwrap_or_default();
+            Err(wrong(&format!("{address} for that one machine, or {whole} for all of that network")))
+        }
         Type::Networks => network(text)
             .map(|network| network.to_string())
             .ok_or_else(|| wrong("addresses or networks, such as 10.0.0.0/24; host names do not work")),
@@ -301,12 +308,20 @@ pub fn dialect(text: &str) -> Option<&'static str> {
 
 /// Reads an address, a network with its prefix, or one with its mask.
 pub fn network(text: &str) -> Option<IpNet> {
+    address_with_prefix(text).as_ref().map(IpNet::trunc)
+}
+
+/// True for a text such as `10.0.0.17/2`. It names one machine and admits many, so its prefix has
+/// probably lost a digit.
+fn has_host_bits(text: &str) -> bool {
+    address_with_prefix(text).is_some_and(|written| written != written.trunc())
+}
+
+fn address_with_prefix(text: &str) -> Option<IpNet> {
     let (ip, rest) = text.split_once('/').map_or((text, None), |(ip, rest)| (ip, Some(rest)));
     let ip: IpAddr = ip.trim_matches(['[', ']']).parse().ok()?;
     let Some(rest) = rest else { return Some(ip.to_canonical().into()) };
-    let network =
-        rest.parse().map_or_else(|_| IpNet::with_netmask(ip, rest.parse().ok()?).ok(), |prefix| IpNet::new(ip, prefix).ok());
-    network.as_ref().map(IpNet::trunc)
+    rest.parse().map_or_else(|_| IpNet::with_netmask(ip, rest.parse().ok()?).ok(), |prefix| IpNet::new(ip, prefix).ok())
 }
 
 fn keytab(text: &str) -> Result<String, String> {

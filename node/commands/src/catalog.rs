@@ -26,8 +26,8 @@ pub struct Changing {
     /// Check the change and show its plan, but change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Do not ask before a change that exposes files, deletes data or looks like a slip; without a terminal the command never asks
-    #[arg(long, short)]
+    /// Confirm a change that exposes files or deletes data; without a terminal, such a change needs this
+    #[arg(long, short, env = "TENURE_ASSUME_YES", value_parser = tenure_catalog::truth)]
     pub(crate) yes: bool,
     /// Standard input has the change, so an answer has to come from the terminal itself.
     #[arg(skip)]
@@ -41,10 +41,12 @@ impl Changing {
         let can_ask = if self.is_from_input { consent::has_terminal_beside_input() } else { consent::has_terminal() };
         if self.dry_run {
             Manner::DryRun
-        } else if self.yes || !can_ask {
+        } else if self.yes {
             Manner::AtOnce
-        } else {
+        } else if can_ask {
             Manner::AskingFirst(consent::ask)
+        } else {
+            Manner::Unattended
         }
     }
 

@@ -26,7 +26,7 @@ pub enum User {
     Add(OfUser<RecordAdd>),
     /// Change keys of a user in the catalog, as in: tenure user set alice groups+=staff
     Set(OfUser<RecordSet>),
-    /// Refuse a user's logons and end the user's SMB sessions; NFS without Kerberos has no logon
+    /// Refuse a user's logons and NFS requests, and end the user's sessions
     Disable(OfUser<RecordChange>),
     /// Let a disabled user log on again
     Enable(OfUser<RecordChange>),

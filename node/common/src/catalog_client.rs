@@ -6,7 +6,7 @@ use std::time::Duration;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
-use tenure_catalog::plan::is_warning;
+use tenure_catalog::plan::{exposes_or_deletes, is_warning};
 use tenure_catalog::{Kind, Record, quoted};
 use tenure_sdk::Admin;
 
@@ -142,6 +142,8 @@ pub enum Manner {
     DryRun,
     /// The plan's risks become warnings.
     AtOnce,
+    /// Nobody can be asked, so a change that exposes files or deletes data is refused.
+    Unattended,
     /// The function shows the risks to a person, and fails unless that person agrees.
     AskingFirst(fn(&str) -> Result<(), Failure>),
 }
@@ -189,11 +191,16 @@ fn request_for(edit: Edit, manner: Manner) -> pb::ChangeWithPlanRequest {
     };
     let dry_run = matches!(manner, Manner::DryRun);
     let change = Some(pb::ChangeCatalogRequest { id: rand::random_range(1..=u64::MAX), dry_run, change });
-    pb::ChangeWithPlanRequest { change, undo, asks_first: matches!(manner, Manner::AskingFirst(_)), consent: 0 }
+    pb::ChangeWithPlanRequest {
+        change,
+        undo,
+        asks_first: matches!(manner, Manner::Unattended | Manner::AskingFirst(_)),
+        consent: 0,
+    }
 }
 
 /// The result of a change. None if the person has just agreed to its risks, so that `request` has
-/// to be sent again. The node asks once more if another change has altered the risks meanwhile.
+/// to be sent again. The node asks once more if another change has come in between.
 fn result_unless_resend(
     response: pb::ChangeWithPlanResponse,
     request: &mut pb::ChangeWithPlanRequest,
@@ -204,8 +211,18 @@ fn result_unless_resend(
             request.consent = response.awaits_consent;
             ask(&Changed::of(response, true).described()).map(|()| None)
         }
+        Manner::Unattended if response.awaits_consent != 0 => {
+            request.consent = response.awaits_consent;
+            if !response.plan.iter().any(exposes_or_deletes) {
+                return Ok(None);
+            }
+            Err(Failure::Usage(format!(
+                "this change exposes files or deletes data, and there is no terminal to ask:\n{}Pass --yes to confirm. Nothing was changed",
+                Changed::of(response, true).described()
+            )))
+        }
         Manner::DryRun => Ok(Some(Changed::of(response, true))),
-        Manner::AtOnce | Manner::AskingFirst(_) => Ok(Some(Changed::of(response, false))),
+        Manner::AtOnce | Manner::Unattended | Manner::AskingFirst(_) => Ok(Some(Changed::of(response, false))),
     }
 }
 

@@ -34,7 +34,7 @@ use super::clients::Clients;
 use tokio::sync::watch;
 
 pub(super) use self::activity::SAMPLE_EVERY;
-pub(super) use self::change::ChangeOptions;
+pub(super) use self::change::{ChangeOptions, Premise};
 pub(super) use self::follow::file_specs;
 use tenure_common::config::Config;
 use tenure_common::exit::Failure;

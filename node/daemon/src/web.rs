@@ -1,4 +1,5 @@
 //! What a node says over HTTP, to browsers, probes and Prometheus. Nothing can be changed here.
+//! Nobody logs on, so no answer names a user or a file.
 
 pub(super) mod chart;
 mod files;
@@ -13,19 +14,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{Query, Request, State};
+use axum::extract::{Request, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS};
 use axum::http::{HeaderName, StatusCode};
 use axum::middleware::Next;
 use axum::response::{Html, IntoResponse};
 use axum::routing::get;
-use lease::FileInfo;
-use raft::{Consistency, Coordinator};
+use raft::Coordinator;
 use rpc::ServeOptions;
-use serde::Deserialize;
-use tenure_common::exit::Failure;
+use tenure_common::status::ClusterReport;
 use tenure_common::status::overview::Overview;
-use tenure_common::status::{ClusterReport, file_path};
 use tenure_sdk::Admin;
 use tokio::net::TcpListener;
 
@@ -36,7 +34,7 @@ use super::fencing::FenceNode;
 use super::http;
 use super::own_survey::Surveyor;
 
-/// How often the other nodes are asked how they are, and how often all files are looked through for one, however many want to know.
+/// How often the other nodes are asked how they are, however many want to know.
 const EVERY: Duration = Duration::from_secs(1);
 /// How long a connection may last, which is for one request.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
@@ -56,15 +54,13 @@ pub(super) struct Web {
     /// Asks the other nodes.
     cluster: Admin,
     /// What they have answered.
-    surveyed: Seldom<(), Result<ClusterReport, String>>,
+    surveyed: Seldom<Result<ClusterReport, String>>,
     /// Their shares and clients.
-    overview: Seldom<(), Option<Overview>>,
-    /// Who has the file that somebody looked for.
-    found: Seldom<String, Result<Vec<FileInfo>, String>>,
+    overview: Seldom<Option<Overview>>,
     /// The most shares that another node serves.
-    most_shares: Seldom<(), usize>,
+    most_shares: Seldom<usize>,
     /// The number of reasons why the cluster is degraded.
-    trouble_count: Seldom<(), Option<usize>>,
+    trouble_count: Seldom<Option<usize>>,
 }
 
 impl Web {
@@ -74,7 +70,7 @@ impl Web {
         chronicle: Arc<Chronicle>,
         fences: Arc<FenceNode>,
     ) -> Web {
-        let (surveyed, overview, found) = (Seldom::every(EVERY), Seldom::every(EVERY), Seldom::every(EVERY));
+        let (surveyed, overview) = (Seldom::every(EVERY), Seldom::every(EVERY));
         let (catalog, most_shares) = (Arc::clone(&fences.catalog), Seldom::every(EVERY));
         Web {
             coordinator,
@@ -85,7 +81,6 @@ impl Web {
             cluster,
             surveyed,
             overview,
-            found,
             most_shares,
             trouble_count: Seldom::every(EVERY),
         }
@@ -97,42 +92,17 @@ impl Web {
 
     /// None while the node stops, which the survey says too.
     async fn overview(&self) -> Option<Overview> {
-        self.overview.get((), Box::pin(async { self.surveyor().overview(page::ROWS_MAX).await.ok() })).await
+        self.overview.get(Box::pin(async { self.surveyor().overview(0).await.ok() })).await
     }
 
     async fn survey(&self) -> Result<ClusterReport, String> {
         let survey = async { self.surveyor().survey().await.map_err(|status| status.message().to_owned()) };
-        self.surveyed.get((), Box::pin(survey)).await
+        self.surveyed.get(Box::pin(survey)).await
     }
 
     /// None while the node stops.
     async fn trouble_count(&self) -> Option<usize> {
-        self.trouble_count.get((), Box::pin(async { self.surveyor().trouble_count().await.ok() })).await
-    }
-
-    /// The open files with this path, at most so many. The error says why there is no such file.
-    async fn find(&self, name: &str, most: usize) -> Result<Vec<FileInfo>, String> {
-        self.found.get(name.to_owned(), async { self.look_up(name, most).await.map_err(|failure| failure.to_string()) }).await
-    }
-
-    async fn look_up(&self, name: &str, most: usize) -> Result<Vec<FileInfo>, Failure> {
-        let (asked, wanted) = (file_path::parse(name)?, name.to_owned());
-        let mut files =
-            self.coordinator.look(Consistency::Stale, move |view| view.files_named(&wanted, most)).await.unwrap_or_default();
-        if files.is_empty() || !file_path::is_relative(&asked) {
-            let found = match &self.options.shares {
-                Some(shares) => shares.find(asked.clone()).await,
-                None => rpc::proto::v1::FindFileResponse::default(),
-            };
-            match file_path::missing(&asked, &found) {
-                Some(failure) if files.is_empty() => return Err(failure),
-                None if found.has_shares => files = file_path::existing(&found).into_iter().take(most).collect(),
-                Some(_) | None => {}
-            }
-        }
-        let infos =
-            self.coordinator.read(Consistency::Stale, move |state| files.iter().filter_map(|file| state.file_info(file)).collect());
-        Ok(infos.await.unwrap_or_default())
+        self.trouble_count.get(Box::pin(async { self.surveyor().trouble_count().await.ok() })).await
     }
 }
 
@@ -180,20 +150,12 @@ async fn measure(State(web): State<Arc<Web>>) -> impl IntoResponse {
     ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], metrics::text(&web).await)
 }
 
-/// What somebody looks for.
-#[derive(Debug, Deserialize)]
-struct Wanted {
-    /// The path of a file.
-    file: Option<String>,
-}
-
-async fn show(State(web): State<Arc<Web>>, Query(wanted): Query<Wanted>) -> impl IntoResponse {
-    let file = wanted.file.as_deref().map(str::trim).filter(|file| !file.is_empty());
+async fn show(State(web): State<Arc<Web>>) -> impl IntoResponse {
     let headers: [(HeaderName, &str); 4] = [
         (CONTENT_SECURITY_POLICY, POLICY),
         (CACHE_CONTROL, "no-store"),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (REFERRER_POLICY, "no-referrer"),
     ];
-    (headers, Html(Box::pin(page::page(&web, file)).await))
+    (headers, Html(Box::pin(page::page(&web)).await))
 }

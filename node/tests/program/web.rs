@@ -74,7 +74,7 @@ fn a_node_says_whether_it_lives_and_whether_it_serves() {
 }
 
 #[test]
-fn the_page_and_the_commands_show_what_is_held_and_who_waits() {
+fn the_page_shows_a_break_without_its_file_and_the_commands_show_who_waits() {
     let (mut nodes, pages) = nodes();
     nodes.form();
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
@@ -83,14 +83,13 @@ fn the_page_and_the_commands_show_what_is_held_and_who_waits() {
         let page = without_full_disk(&ask(&pages[&2], "GET /").1);
         (page.contains("RWH → R") && page.contains("Healthy: ")).then_some(page)
     });
-    for part in
-        ["3 of 3 voters up", "a &lt;b&gt; report.doc", "srv900", "000000000000000000000000000000c1", "Content-Security-Policy"]
-    {
+    for part in ["3 of 3 voters up", "srv900", "000000000000000000000000000000c1", "Content-Security-Policy"] {
         assert!(page.to_lowercase().contains(&part.to_lowercase()), "{part}: {page}");
     }
-    let found = ask(&pages[&3], "GET /?file=a+%3Cb%3E+report.doc").1;
-    assert!(found.contains("1 open, 1 waiting") && found.contains("value=\"a &lt;b&gt; report.doc\""), "{found}");
-    assert!(ask(&pages[&3], "GET /?file=none").1.contains("Nobody has none open."));
+    for request in ["GET /", "GET /?file=a+%3Cb%3E+report.doc", "GET /metrics", "GET /healthz"] {
+        let answer = ask(&pages[&3], request).1;
+        assert!(!answer.contains("report.doc") && !answer.contains("1 open"), "{request}: {answer}");
+    }
 
     let servers = nodes.ask(&["server", "list"]);
     let at = servers["servers"][0]["node"].as_str().map(str::to_owned);

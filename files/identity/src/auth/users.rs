@@ -239,6 +239,16 @@ impl Users {
         self.either(|directory| directory.identity(name), |file| file.find(name).map(|user| user.token.clone()))
     }
 
+    /// True if an operator has disabled the user of this name.
+    pub fn is_disabled(&self, name: &str) -> bool {
+        self.directory().is_some_and(|directory| directory.is_disabled(name))
+    }
+
+    /// True if a user had this uid when an operator removed that user.
+    pub fn has_removed_user_with(&self, uid: u32) -> bool {
+        self.directory().is_some_and(|directory| directory.has_removed_user_with(uid))
+    }
+
     fn user(&self, name: &str) -> Option<DirectoryUser> {
         self.either(|directory| directory.user(name), |file| file.find(name).map(User::with_hash))
     }
@@ -262,11 +272,15 @@ impl Users {
     }
 
     /// Adds the SIDs of the users and groups that have the host's ids of a Kerberos user. A share's
-    /// list that names such an account then binds that person with a ticket too.
+    /// list that names such an account then binds that person with a ticket too, and so does the
+    /// key `disabled`.
     pub fn with_accounts_of_host_ids(&self, token: Token) -> Token {
         let ids = token.member().map(|(member, _)| member.host_ids.clone()).unwrap_or_default();
         let accounts = ids.iter().filter_map(|id| self.account(&Query::Sid(id.sid())));
-        accounts.fold(token, |token, (_, sid, _)| token.with_group(&sid))
+        accounts.fold(token, |token, (name, sid, _)| {
+            let token = token.with_group(&sid);
+            if self.is_disabled(&name) { token.barred() } else { token }
+        })
     }
 
     /// Resolves when they have changed since the last time that it did.

@@ -106,7 +106,8 @@ impl Domain {
             ticket.member.host_ids = ask_host(move || ids_of_principal(&name, &spellings)).await?;
         }
         // A share's lists may still name the host's accounts after an id map or controllers were set.
-        ticket.member.is_unknown_to_host = ticket.member.host_ids.is_empty() && ticket.member.groups.is_empty();
+        let needs_host = self.is_unix_realm() || ticket.member.groups.is_empty();
+        ticket.member.is_unknown_to_host = needs_host && ticket.member.host_ids.is_empty();
         Ok(())
     }
 

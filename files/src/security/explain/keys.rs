@@ -24,6 +24,9 @@ pub(super) fn connect_refusal(share: &ShareSpec, token: &Token, address: Option<
     if !share.smb {
         return Some(Reason::new("key", "The share has smb=false, so only NFS clients can use it"));
     }
+    if token.is_barred() {
+        return Some(Reason::new("account", "The user has the uid of a disabled account"));
+    }
     let admitted = || share.allow.iter().flatten().chain(&share.read).cloned();
     let left_out = || Reason::new("key", "The share's keys allow and read admit only").naming(admitted());
     Some(by_listing("deny", &share.deny, token).unwrap_or_else(left_out))

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use lease::case;
 
 use super::{Effect, Plan};
-use crate::accounts::{ADMINISTRATORS, group_sids};
+use crate::accounts::{ADMINISTRATORS, group_sids, unix_id};
 use crate::draft::Records;
 use crate::{Draft, Kind, Record, key, quoted};
 
@@ -13,6 +13,9 @@ pub(super) fn add_account(plan: &mut Plan, before: Option<&Record>, after: Optio
     match (before, after) {
         (Some(user), None) if user.kind == Kind::User => {
             plan.risk(Effect::Deletion, format!("{user} is removed. Its sessions end, and lose their cached writes"));
+            if let Some(uid) = unix_id(user).filter(|uid| draft.former_holder(*uid).is_some()) {
+                plan.step(Effect::Loss, format!("NFS refuses the uid {} while no user has it", uid.number()));
+            }
         }
         (Some(group), None) => {
             plan.risk(Effect::Deletion, format!("{group} is removed. ACLs that name it no longer count for its members"));
@@ -22,6 +25,9 @@ pub(super) fn add_account(plan: &mut Plan, before: Option<&Record>, after: Optio
         }
         (Some(before), Some(after)) => add_altered(plan, before, after),
         (None, _) => {}
+    }
+    if let Some(account) = after {
+        add_inheritance(plan, before, account, draft);
     }
     let Some(user) = after.filter(|account| account.kind == Kind::User) else { return };
     if before.is_none() && user.text("uid") == Some("0") {
@@ -34,6 +40,35 @@ pub(super) fn add_account(plan: &mut Plan, before: Option<&Record>, after: Optio
     }
 }
 
+/// The steps for an account that gets the name or the id of a removed one.
+fn add_inheritance(plan: &mut Plan, before: Option<&Record>, account: &Record, draft: &Draft) {
+    let is_another = |former: &Record| former.text("sid") != account.text("sid");
+    if let Some(id) = unix_id(account).filter(|id| before.and_then(unix_id) != Some(*id))
+        && let Some(former) = draft.former_holder(id).filter(is_another)
+    {
+        let name = quoted(former.text("account").unwrap_or_default());
+        plan.risk(Effect::Gain, format!("{account} gets the id {} of the removed {name}, and so its files", id.number()));
+    }
+    if before.is_some() || !draft.former_namesake(account).is_some_and(|former| is_another(&former)) {
+        return;
+    }
+    plan.step(
+        Effect::Caution,
+        format!("{account} has another SID than its removed namesake, so that one's ACLs do not count for it"),
+    );
+    if account.kind != Kind::User {
+        return;
+    }
+    for share in draft.all_with(Kind::Share, "%U") {
+        if share.text(key::PATH).is_some_and(|path| path.contains("%U")) {
+            plan.risk(
+                Effect::Gain,
+                format!("{share}: {account} gets the folder of its removed namesake, unless you have moved that away"),
+            );
+        }
+    }
+}
+
 fn is_administrator(catalog: &impl Records, user: &Record) -> bool {
     group_sids(catalog, user).into_iter().chain(user.parsed("sid")).any(|sid| sid.to_string() == ADMINISTRATORS.1)
 }
@@ -41,7 +76,7 @@ fn is_administrator(catalog: &impl Records, user: &Record) -> bool {
 fn add_altered(plan: &mut Plan, before: &Record, after: &Record) {
     match (before.flag(key::DISABLED), after.flag(key::DISABLED)) {
         (true, false) => plan.risk(Effect::Gain, format!("{after} was disabled, and can log on again")),
-        (false, true) => plan.step(Effect::Loss, format!("{after} can no longer log on, and its sessions end")),
+        (false, true) => plan.step(Effect::Loss, format!("{after} can no longer log on or use NFS, and its sessions end")),
         (true, true) | (false, false) => {}
     }
     for key in ["sid", "uid", "gid"] {

@@ -1,14 +1,11 @@
-//! The steps for a share's keys, except for its lists of users.
+//! The steps for a share's keys, except for those that give users and NFS clients their rights.
 
-use std::collections::BTreeSet;
-
-use files::ExportOptions;
 use ipnet::IpNet;
 
 use super::{Effect, Plan};
 use crate::key::{self, Flag, Key};
 use crate::retention::{Retained, grace_of};
-use crate::{Draft, Kind, Period, Record, exports, quoted, values};
+use crate::{Draft, Kind, Period, Record, quoted, values};
 
 /// A flag of which one value exposes something.
 struct Exposure {
@@ -47,7 +44,7 @@ const EXPOSURES: [Exposure; 10] = [
         flag: key::NFS_ROOT_SQUASH,
         value: false,
         gain: "root of each NFS client may do everything",
-        loss: Some("root of NFS clients acts as nobody"),
+        loss: Some("root of NFS clients acts as the anonymous user"),
     },
     Exposure {
         flag: key::HIDE_UNREADABLE,
@@ -102,13 +99,6 @@ pub(super) fn add_share(plan: &mut Plan, before: Option<&Record>, after: Option<
     }
 }
 
-/// The end of a sentence about a change of an export's options.
-fn options_text(old: ExportOptions, new: ExportOptions) -> String {
-    let [old, new] =
-        [old, new].map(|options| if options == ExportOptions::default() { "the defaults".to_owned() } else { options.to_string() });
-    format!(", with {new} in place of {old}")
-}
-
 fn is_unix(share: &Record) -> bool {
     share.text(key::PERMISSIONS) == Some("unix")
 }
@@ -119,9 +109,6 @@ fn add_new_share(plan: &mut Plan, share: &Record) {
         if share.flag(flag) == exposing && defaults.flag(flag) != exposing {
             plan.step(Effect::Gain, format!("{share}: {consequence}"));
         }
-    }
-    for network in share.list(key::NFS) {
-        plan.step(Effect::Gain, format!("{share}: the machines of {network} can mount it with NFS"));
     }
 }
 
@@ -225,30 +212,8 @@ impl ShareChange<'_> {
     }
 
     fn add_exports(&mut self) {
-        let [old, new] = [self.before, self.after].map(|share| -> Vec<(IpNet, ExportOptions)> {
-            share.list(key::NFS).iter().filter_map(|item| exports::parse(item)).collect()
-        });
-        // The smallest network that has a client counts.
-        let options_for = |list: &[(IpNet, ExportOptions)], network: &IpNet| {
-            list.iter()
-                .filter(|(own, _)| own.contains(network))
-                .max_by_key(|(own, _)| own.prefix_len())
-                .map(|(_, options)| *options)
-        };
-        for network in old.iter().chain(&new).map(|(network, _)| network).collect::<BTreeSet<_>>() {
-            match (options_for(&old, network), options_for(&new, network)) {
-                (None, Some(options)) => {
-                    self.risk(Effect::Gain, &format!("the machines of {network}{options} can mount it with NFS"));
-                }
-                (Some(_), None) => self.step(Effect::Loss, &format!("machines of {network} can no longer mount it with NFS")),
-                (Some(old), Some(new)) if new.may_allow_more_than(old) => {
-                    self.risk(Effect::Gain, &format!("the NFS clients of {network} get more rights{}", options_text(old, new)));
-                }
-                (Some(old), Some(new)) if new != old => {
-                    self.step(Effect::Loss, &format!("the NFS clients of {network} lose rights{}", options_text(old, new)));
-                }
-                (Some(_) | None, _) => {}
-            }
+        if let Some(paths) = Self::only_in(self.before, self.after, key::NFS_PATH) {
+            self.step(Effect::Loss, &format!("NFS clients can no longer mount it as {paths}"));
         }
         // The names of the levels of Kerberos sort from the weakest to the strongest.
         let [old_level, new_level] =

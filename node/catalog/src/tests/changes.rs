@@ -11,7 +11,7 @@ use crate::plan::is_warning;
 use crate::{Kind, Record, history, share_spec, snapshots_to_keep};
 
 const DAY: u64 = 24 * 3600;
-const OFFICE: &[&str] = &[
+pub(super) const OFFICE: &[&str] = &[
     "user add alice uid=1001 gid=1001 password=secret",
     "user add bob uid=1002 gid=1002",
     "user add carol",
@@ -21,25 +21,25 @@ const OFFICE: &[&str] = &[
 
 impl Table {
     /// Runs a command. Returns its steps, and marks each risk with `!`.
-    fn plan(&mut self, command: &str) -> Vec<String> {
+    pub(super) fn plan(&mut self, command: &str) -> Vec<String> {
         self.run(command).unwrap();
         self.steps()
     }
 
-    fn steps(&self) -> Vec<String> {
+    pub(super) fn steps(&self) -> Vec<String> {
         let steps = self.last_plan.steps().into_iter();
         steps.map(|step| format!("{}{}: {}", if step.is_risk { "!" } else { "" }, step.effect, step.text)).collect()
     }
 
-    fn last_number(&self) -> u64 {
+    pub(super) fn last_number(&self) -> u64 {
         history::list(self.state.catalog())[0].number
     }
 
-    fn undo(&mut self, number: u64) -> Result<u64, String> {
+    pub(super) fn undo(&mut self, number: u64) -> Result<u64, String> {
         self.change(|draft| draft.undo(number))
     }
 
-    fn data(&self) -> Record {
+    pub(super) fn data(&self) -> Record {
         Record::find(self.state.catalog(), Kind::Share, "data").unwrap()
     }
 }
@@ -80,12 +80,16 @@ fn each_exposure_and_each_deletion_is_a_risk() {
         ("share set data write=alice", "share set data write=", "every other user can read and write"),
         ("share set data read=bob", "share set data read-=bob", "user 'bob' can read and write"),
         ("share set data deny=staff", "group set staff members-=bob", "user 'bob' can read and write"),
-        ("share set data deny=staff", "group remove staff", "(like 1 more) can read and write"),
-        ("share set data deny=staff allow=stranger", "share set data deny=", "deny no longer binds group 'staff'"),
-        ("share set data deny=bob nfs=10.0.0.0/8", "user set bob uid=", "the uid 1002 is no longer restricted"),
+        ("share set data deny=staff", "group remove staff", "user 'alice' can read and write"),
+        ("share set data deny=stranger allow=S-1-5-21-1-2-3-513", "share set data deny=", "'stranger', as far as it is also in"),
+        ("share set data deny=bob nfs=10.0.0.0/8", "user set bob uid=7", "the former uid of user 'bob' can read"),
         ("share set data hosts=10.0.0.0/24", "share set data hosts=", "all networks"),
-        ("share set data nfs=10.0.0.0/8(ro)", "share set data nfs+=10.0.0.0/8", "more rights"),
-        ("share set data nfs=10.0.0.0/8,10.1.0.0/16(ro)", "share set data nfs-=10.1.0.0/16", "more rights"),
+        ("share set data nfs=10.0.0.0/8(ro)", "share set data nfs+=10.0.0.0/8", "read and write over NFS from 10.0.0.0/8"),
+        ("share set data nfs=10.0.0.0/8,10.1.0.0/16(ro)", "share set data nfs-=10.1.0.0/16", "write over NFS from 10.1.0.0/16"),
+        ("share set data nfs=10.0.0.0/8", "share set data nfs=10.0.0.0/8(no_root_squash)", "root acts as root"),
+        ("share set data nfs=10.0.0.0/8(secure)", "share set data nfs=10.0.0.0/8", "any program"),
+        ("share set data nfs=10.0.0.0/8(all_squash)", "share set data nfs=10.0.0.0/8", "no longer squashed"),
+        ("user remove bob", "user add dave uid=1002", "the id 1002 of the removed 'bob'"),
         ("share set data nfs_security=krb5i", "share set data nfs_security=krb5", "only sec=krb5"),
         ("share set data veto=*.key", "share set data veto=*.tmp", "reach the files named '*.key'"),
         ("share set data allow=alice", "share add part path=/srv/data/part permissions=unix", "shows files of share 'data'"),
@@ -172,7 +176,7 @@ fn everyday_changes_give_no_warning() {
         "share add unix path=/srv/unix permissions=unix nfs=10.0.0.0/24",
         "user add dave groups=staff password=secret",
         "user set carol uid=1003 groups+=staff password=other",
-        "user set dave disabled=true",
+        "user set dave uid=1004 disabled=true",
     ] {
         let steps = table.plan(command);
         assert!(!table.last_plan.steps().iter().any(is_warning), "{command}: {steps:?}");
@@ -198,8 +202,8 @@ fn a_file_without_ids_keeps_them() {
 
 #[test]
 fn the_id_of_a_removed_account_stays_restricted_on_an_export() {
-    let mut table = Table::after(&[OFFICE, &["share set data nfs=10.0.0.0/8 deny=bob,carol read=alice deny_write=staff"]].concat());
-    for command in ["user remove bob", "user remove carol", "user remove alice", "group remove staff"] {
+    let mut table = Table::after(&[OFFICE, &["share set data nfs=10.0.0.0/8 deny=bob read=alice deny_write=staff"]].concat());
+    for command in ["user remove bob", "user remove alice", "group remove staff"] {
         table.run(command).unwrap();
     }
     let lists = ["deny", "read", "deny_write"].map(|key| table.list(Kind::Share, "data", key));
@@ -309,4 +313,38 @@ fn the_history_is_bounded_and_shows_no_secret() {
     assert_eq!((changes.len(), changes[0].number), (200, 215));
     assert_eq!(changes[0].differences, ["changed user 'alice': password_hash: set"]);
     assert_eq!([Kind::Reversal, Kind::SecretReversal].map(|kind| catalog.count(kind as u8)), [0, 200]);
+}
+
+#[test]
+fn a_consent_is_for_one_change_on_one_version() {
+    let consent = |earlier: &[&str], command: &str| {
+        let mut table = Table::after(&[OFFICE, earlier].concat());
+        table.run(command).unwrap();
+        table.last_consent
+    };
+    let shown = consent(&[], "share remove data");
+    assert_eq!(consent(&[], "share remove data"), shown);
+    assert_ne!(consent(&["share remove data", "share add data path=/srv/data permissions=unix"], "share remove data"), shown);
+    assert_ne!(consent(&["user add dave"], "share remove data"), shown);
+    assert_ne!(consent(&[], "share set data comment=one"), consent(&[], "share set data comment=two"));
+}
+
+#[test]
+fn each_key_that_ends_a_mount_has_a_step() {
+    for (setting, words) in [
+        ("show_dot_files=true", "have to connect again"),
+        ("scale_out=true", "have to connect again"),
+        ("early_answers=true", "have to connect again"),
+        ("force_user=bob", "have to connect again"),
+        ("nfs_path=", "no longer mount it as '/old'"),
+        ("nfs3=false", "mounts with NFS 3 no longer work"),
+        ("nfs=10.0.0.0/8(secure)", "a port below 1024"),
+        ("nfs=10.1.0.0/16", "machines of 10.0.0.0/8 can no longer mount"),
+        ("hosts=192.168.0.0/16", "machines of 10.0.0.0/8 can no longer mount"),
+        ("nfs3= nfs_security=krb5", "need sec=krb5"),
+    ] {
+        let mut table = Table::after(&[OFFICE, &["share set data nfs=10.0.0.0/8 nfs3=true nfs_path=/old"]].concat());
+        let steps = table.plan(&format!("share set data {setting}"));
+        assert!(steps.iter().any(|step| step.starts_with("loss") && step.contains(words)), "{setting}: {steps:?}");
+    }
 }

@@ -46,6 +46,9 @@ pub struct Finding {
     /// The finding as a sentence for `status` and the pages. Without one, only `doctor` shows it.
     #[serde(skip)]
     notice: Option<String>,
+    /// The sentence for the status page, if the notice may name a user or a file.
+    #[serde(skip)]
+    nameless_notice: Option<String>,
     /// Set if the finding makes the cluster degraded, with the node, share or address concerned.
     #[serde(skip)]
     trouble: Option<(Trouble, String)>,
@@ -93,7 +96,7 @@ impl Trouble {
 
 impl Finding {
     pub fn new(verdict: Verdict, subject: &str, check: &'static str, found: String) -> Finding {
-        Finding { verdict, subject: subject.to_owned(), check, found, notice: None, trouble: None }
+        Finding { verdict, subject: subject.to_owned(), check, found, notice: None, nameless_notice: None, trouble: None }
     }
 
     pub fn of_node(verdict: Verdict, node: u64, check: &'static str, found: String) -> Finding {
@@ -118,6 +121,16 @@ impl Finding {
     /// Has `status` and the pages show this sentence, unless all is in order.
     fn with_notice(self, sentence: String) -> Finding {
         Finding { notice: (self.verdict != Verdict::Ok).then_some(sentence), ..self }
+    }
+
+    /// Has the status page show this sentence in place of the notice, since nobody logs on there.
+    fn in_public(self, sentence: String) -> Finding {
+        Finding { nameless_notice: Some(sentence), ..self }
+    }
+
+    fn public_notice(&self) -> Option<&str> {
+        let notice = self.notice.as_deref()?;
+        Some(self.nameless_notice.as_deref().unwrap_or(notice))
     }
 
     fn degrading(self, trouble: Trouble, item: impl Into<String>) -> Finding {
@@ -179,9 +192,18 @@ impl Health {
 
     /// The first sentences for `status` and the pages, each once.
     pub fn notices(&self) -> Vec<(Verdict, String)> {
+        self.first_sentences(|finding| finding.notice.as_deref())
+    }
+
+    /// Like [`notices`](Self::notices), without the names of users and files.
+    pub fn public_notices(&self) -> Vec<(Verdict, String)> {
+        self.first_sentences(Finding::public_notice)
+    }
+
+    fn first_sentences(&self, sentence_of: fn(&Finding) -> Option<&str>) -> Vec<(Verdict, String)> {
         const SHOWN_MAX: usize = 12;
         let mut seen = BTreeSet::new();
-        let all = self.findings.iter().filter_map(|finding| Some((finding.verdict, finding.notice.as_deref()?)));
+        let all = self.findings.iter().filter_map(|finding| Some((finding.verdict, sentence_of(finding)?)));
         let mut distinct = all.filter(|(_, sentence)| seen.insert(*sentence));
         let mut shown: Vec<_> =
             distinct.by_ref().take(SHOWN_MAX).map(|(verdict, sentence)| (verdict, sentence.to_owned())).collect();

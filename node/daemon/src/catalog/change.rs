@@ -36,13 +36,42 @@ enum Edit {
     Undo(u64),
 }
 
-/// The consent to a plan without risks. The consent to a plan with risks is odd, so this even
-/// number cannot equal one.
-const CONSENT_WITHOUT_RISKS: u64 = 2;
+/// The record from which a page has made its change. Another change may come in between.
+#[derive(Debug, Clone)]
+pub(crate) enum Premise {
+    /// The catalog has no record of this kind and name.
+    Missing(Record),
+    /// The keys that the change sets have the values of this record.
+    Unchanged(Record),
+}
+
+impl Premise {
+    fn check(&self, draft: &Draft, edit: &Edit) -> Result<(), Status> {
+        match (self, edit) {
+            (Premise::Missing(record), _) if draft.get(record.kind, &record.name).is_some() => {
+                Err(Status::already_exists(format!("The {record} exists already. Nothing was changed.")))
+            }
+            (Premise::Unchanged(seen), Edit::Asked(Change::Set(asked))) => {
+                let Some(present) = draft.get(seen.kind, &seen.name).map(Record::without_secrets) else { return Ok(()) };
+                let keys = asked.settings.iter().map(|setting| setting.key.as_str());
+                match keys.chain(["id", "sid"]).find(|key| present.list(key) != seen.list(key)) {
+                    Some(key) => Err(Status::aborted(format!(
+                        "Somebody has changed {key} to {} meanwhile. Nothing was changed: save again to replace that.",
+                        quoted(&present.list(key).join(", "))
+                    ))),
+                    None => Ok(()),
+                }
+            }
+            (Premise::Missing(_) | Premise::Unchanged(_), _) => Ok(()),
+        }
+    }
+}
 
 /// The options of a change that only the node's own code sets.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct ChangeOptions {
+    /// The change is refused unless this holds in the version to which it is made.
+    pub(crate) premise: Option<Premise>,
     /// The change waits for consent even if its plan has no risk.
     pub(crate) always_asks: bool,
     /// The node plans the change, and neither makes it nor asks the members. They would refuse a new
@@ -155,10 +184,11 @@ impl CatalogNode {
         let is_trial = dry_run || options.plans_only;
         let prepare = |draft: Draft| async {
             let unchanged = draft.clone();
-            let (draft, mut drafted) = self.draft(draft, Arc::clone(&edit), &author, options).await?;
-            if asks_first && !dry_run && drafted.outcome.differences_count > 0 {
-                let needed = drafted.plan.consent().or(options.always_asks.then_some(CONSENT_WITHOUT_RISKS));
-                drafted.awaits_consent = needed.filter(|needed| *needed != consent);
+            let (draft, mut drafted) = self.draft(draft, Arc::clone(&edit), &author, &options).await?;
+            // A consent to another plan is asked for again, even if this plan has no risk.
+            let needs_consent = drafted.plan.has_risk() || options.always_asks || consent != 0;
+            if asks_first && needs_consent && !dry_run && drafted.outcome.differences_count > 0 && consent != drafted.consent {
+                drafted.awaits_consent = Some(drafted.consent);
             }
             Ok((if is_trial || drafted.awaits_consent.is_some() { unchanged } else { draft }, drafted))
         };
@@ -166,7 +196,7 @@ impl CatalogNode {
         let (catalog, drafted) = self.transact(if id == 0 { rand::random() } else { id }, prepare).await?;
         let repeated =
             || Drafted { outcome: pb::ChangeCatalogResponse { repeated: true, ..Default::default() }, ..Drafted::default() };
-        let Drafted { mut outcome, shares, plan, values, number, awaits_consent } = drafted.unwrap_or_else(repeated);
+        let Drafted { mut outcome, shares, plan, values, number, awaits_consent, consent: _ } = drafted.unwrap_or_else(repeated);
         outcome.version = catalog.version();
         let is_made = !is_trial && awaits_consent.is_none();
         if is_made {
@@ -232,8 +262,11 @@ impl CatalogNode {
         mut draft: Draft,
         edit: Arc<Edit>,
         author: &Author,
-        options: ChangeOptions,
+        options: &ChangeOptions,
     ) -> Result<(Draft, Drafted), Status> {
+        if let Some(premise) = &options.premise {
+            premise.check(&draft, &edit)?;
+        }
         let imports = matches!(*edit, Edit::Asked(Change::ImportFiles(true))) && !draft.files_imported();
         let mut warnings = if imports { self.import_files(&mut draft).await? } else { Vec::new() };
         let node = Arc::clone(self);
@@ -256,6 +289,10 @@ impl CatalogNode {
                 draft.check_id_map(&found, &host_ids())?;
             }
             draft.check_shared_ids()?;
+            // The nodes have followed their files so far, so an import lifts no restriction.
+            if !imports {
+                draft.check_restrictions(host_knows)?;
+            }
             warnings.extend(draft.shared_id_warnings());
             let has_secret = draft.changed().any(|(_, after)| after.is_some_and(Record::has_secret));
             let (checked, differences) = (to_be_checked(&draft), differences(&draft));
@@ -346,6 +383,12 @@ impl CatalogNode {
             ))),
         }
     }
+}
+
+/// True if this node's host gives the name a uid. It blocks.
+fn host_knows(name: &str) -> Result<bool, Refusal> {
+    let failed = |error| Refusal::Conflict(format!("the host's name service has failed for {}: {error}", quoted(name)));
+    Ok(identity::unix::user_on_host(name).map_err(failed)?.is_some())
 }
 
 /// The records that each node has to look at, without secrets: changed shares and addresses, and new names while the files still count.

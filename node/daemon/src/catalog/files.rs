@@ -77,6 +77,7 @@ impl CatalogNode {
             | Kind::PastChange
             | Kind::Reversal
             | Kind::Vacated
+            | Kind::Former
             | Kind::SecretReversal
             | Kind::Token => false,
         }

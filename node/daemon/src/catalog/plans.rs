@@ -24,7 +24,9 @@ pub(super) struct Drafted {
     pub(super) values: Vec<ChangedValues>,
     /// The number under which it can be undone, or else 0.
     pub(super) number: u64,
-    /// The hash of the plan's risks, if the operator has yet to agree to them.
+    /// The number by which an operator agrees to this change on this version of the catalog.
+    pub(super) consent: u64,
+    /// That number, if the operator has yet to agree.
     pub(super) awaits_consent: Option<u64>,
 }
 
@@ -36,6 +38,7 @@ impl Drafted {
             drafted.plan = Plan::of(&draft);
         }
         drafted.values = changed_values(&draft);
+        drafted.consent = drafted.plan.consent(&draft, &drafted.values);
         if imports || !drafted.values.is_empty() {
             match draft.add_to_history(author, &drafted.values) {
                 Ok(number) => drafted.number = number,

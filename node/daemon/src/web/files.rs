@@ -8,7 +8,7 @@ use tenure_common::output::{bytes, count};
 use tenure_common::status::overview::Overview;
 
 use super::chart::{Chart, Line};
-use super::page::{ROWS_MAX, table, table_of_html};
+use super::page::{ROWS_MAX, table_of_html};
 use crate::catalog::SAMPLE_EVERY;
 
 /// Adds nothing for a cluster whose nodes run no SMB server.
@@ -74,31 +74,9 @@ fn shares(page: &mut String, overview: &Overview) {
 
 fn clients(page: &mut String, overview: &Overview) {
     page.push_str("<h2>Clients</h2>\n");
-    if overview.session_count == 0 {
-        page.push_str("<p>No client is connected.</p>\n");
-        return;
-    }
-    let traffic = ["user~", "address", "node", "shares~", "opens#", "requests#", "read#", "written#", "latency#", "waits for"];
-    let rows = overview.sessions.traffic_rows().map(|row| {
-        let mut row: Vec<String> = row.iter().map(|cell| escaped(cell)).collect();
-        // The last cell lists figures, and a line may end only between two of them.
-        if let Some(waits) = row.last_mut() {
-            *waits = waits
-                .split_inclusive(',')
-                .map(|wait| format!("<span class=\"figure\">{}</span>", wait.trim()))
-                .collect::<Vec<_>>()
-                .join(" ");
-        }
-        row
-    });
-    table_of_html(page, &traffic, rows);
-    page.push_str("<h2>Sessions</h2>\n");
-    table(
-        page,
-        &["user~", "address", "node", "shares~", "dialect", "signing#", "cipher#", "opens#", "for#"],
-        overview.sessions.rows(),
-    );
-    more(page, overview.session_count, "session");
+    let sessions = count(overview.session_count, "session");
+    writeln!(page, "<p>The nodes have {sessions}. <code>tenure session list</code> names the users.</p>")
+        .expect("writing to a string");
 }
 
 fn more(page: &mut String, all: u64, noun: &str) {

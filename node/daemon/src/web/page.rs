@@ -3,11 +3,11 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use lease::{FileInfo, LeaseInfo, LogTime, ServerInfo, State};
+use lease::{LeaseInfo, LogTime, ServerInfo, State};
 use raft::Consistency;
-use rpc::Event;
+use rpc::{Event, EventKind};
 use tenure_common::output::html::escaped;
-use tenure_common::output::{clock, count, roughly};
+use tenure_common::output::{clock, roughly};
 use tenure_common::status::ClusterReport;
 use tenure_common::status::health::Verdict;
 
@@ -37,16 +37,10 @@ impl Shown {
     }
 }
 
-/// The page; with who has a file, if one is named.
-pub(super) async fn page(web: &Web, file: Option<&str>) -> String {
-    let find = async {
-        match file {
-            Some(name) => Some((name, web.find(name, ROWS_MAX).await)),
-            None => None,
-        }
-    };
-    let (surveyed, overview, shown, found) =
-        tokio::join!(web.survey(), web.overview(), web.coordinator.read(Consistency::Stale, Shown::of), find);
+/// The whole page.
+pub(super) async fn page(web: &Web) -> String {
+    let (surveyed, overview, shown) =
+        tokio::join!(web.survey(), web.overview(), web.coordinator.read(Consistency::Stale, Shown::of));
     let (mood, summary) = match &surveyed {
         Ok(report) => (mood(report), report.headline()),
         Err(why) => ("bad", why.clone()),
@@ -60,7 +54,7 @@ pub(super) async fn page(web: &Web, file: Option<&str>) -> String {
          <div id=\"cluster\" data-live>\n<h1>{name}</h1>\n<p id=\"summary\" class=\"{mood}\">{summary}</p>\n"
     );
     if let Ok(report) = &surveyed {
-        notices(&mut page, report);
+        notices(&mut page, report.health.public_notices());
     }
     if let Some(overview) = &overview {
         super::files::file_server(&mut page, overview);
@@ -71,22 +65,19 @@ pub(super) async fn page(web: &Web, file: Option<&str>) -> String {
         figures(&mut page, report);
     }
     grants(&mut page, &web.chronicle.samples());
-    page.push_str("</div>\n");
-    search(&mut page, found.as_ref().map(|(name, found)| (*name, found.as_deref())));
-    page.push_str("<div id=\"table\" data-live>\n");
     if let Ok(shown) = &shown {
         breaks(&mut page, shown);
         servers(&mut page, shown, surveyed.as_ref().ok());
     }
     events(&mut page, &web.options.events.watch().0);
-    write!(page, "<p class=\"small\">As {node} sees it. This page changes nothing; <code>tenure web enable</code> turns on the pages that do.</p>\n</div>\n</body>\n</html>\n")
+    write!(page, "<p class=\"small\">As {node} sees it. This page names no user or file, and changes nothing; <code>tenure web enable</code> turns on the pages that do.</p>\n</div>\n</body>\n</html>\n")
         .expect("writing to a string");
     page
 }
 
 /// Adds a paragraph for each problem.
-pub(crate) fn notices(page: &mut String, report: &ClusterReport) {
-    for (verdict, sentence) in report.health.notices() {
+pub(crate) fn notices(page: &mut String, notices: Vec<(Verdict, String)>) {
+    for (verdict, sentence) in notices {
         let (class, label) = if verdict == Verdict::Bad { ("bad", "BAD") } else { ("warning", "Warning") };
         writeln!(page, "<p class=\"{class}\">{label}: {}</p>", escaped(&sentence)).expect("writing to a string");
     }
@@ -208,40 +199,6 @@ fn grants(page: &mut String, samples: &[Sample]) {
     }
 }
 
-/// Who has a file.
-fn search(page: &mut String, found: Option<(&str, Result<&[FileInfo], &String>)>) {
-    write!(
-        page,
-        "<form method=\"get\">\n<label for=\"file\">Who has the file</label>\n<input id=\"file\" name=\"file\" value=\"{}\" placeholder=\"its path\">\n\
-         <button>Look</button>\n</form>\n<div id=\"found\" data-live>\n",
-        escaped(found.map_or("", |(name, _)| name))
-    )
-    .expect("writing to a string");
-    if let Some((_, Err(why))) = found {
-        writeln!(page, "<p>{}</p>", escaped(why)).expect("writing to a string");
-    }
-    if let Some((name, Ok(found))) = found {
-        if found.is_empty() {
-            writeln!(page, "<p>Nobody has {} open.</p>", escaped(name)).expect("writing to a string");
-        }
-        for found in found {
-            let what = [count(found.opens.len() as u64, "open"), format!("{} waiting", found.parked.len())].join(", ");
-            writeln!(page, "<p>{}: {what}</p>", escaped(&found.name)).expect("writing to a string");
-            let rows = found.opens.iter().take(ROWS_MAX).map(|open| {
-                let lease = found.leases.iter().find(|lease| (lease.client, Some(lease.key)) == (open.client, open.key));
-                let server = lease.and_then(|lease| lease.route).map(|route| route.server);
-                let caches = lease.map(|lease| lease.state.to_string());
-                let freely = open.free.map(|free| format!("{free}s freely"));
-                let server: Vec<String> = server.map(|server| server.to_string()).into_iter().chain(freely).collect();
-                let server = Some(server.join(" ")).filter(|server| !server.is_empty());
-                vec![or_dash(open.user.as_ref()), or_dash(caches), or_dash(server), open.client.to_string()]
-            });
-            table(page, &["user~", "lease", "SMB server", "client~"], rows);
-        }
-    }
-    page.push_str("</div>\n");
-}
-
 fn breaks(page: &mut String, shown: &Shown) {
     if shown.breaks.is_empty() {
         return;
@@ -257,9 +214,9 @@ fn breaks(page: &mut String, shown: &Shown) {
     let rows = shown.breaks.iter().map(|lease| {
         let into = lease.breaking.map(|breaking| breaking.into.to_string());
         let what = format!("{} → {}", lease.state, or_dash(into));
-        vec![lease.name.to_string(), what, left(lease), lease.client.to_string()]
+        vec![what, left(lease), lease.client.to_string()]
     });
-    table(page, &["file~", "break", "time left#", "client~"], rows);
+    table(page, &["break", "time left#", "client~"], rows);
 }
 
 fn servers(page: &mut String, shown: &Shown, report: Option<&ClusterReport>) {
@@ -281,6 +238,10 @@ fn servers(page: &mut String, shown: &Shown, report: Option<&ClusterReport>) {
 }
 
 fn events(page: &mut String, events: &[Event]) {
+    // The other kinds of event name files and people.
+    let is_public =
+        |event: &&Event| matches!(event.kind, EventKind::Leader | EventKind::Member | EventKind::Node | EventKind::Server);
+    let events: Vec<&Event> = events.iter().filter(is_public).collect();
     if events.is_empty() {
         return;
     }

@@ -46,7 +46,7 @@ pub(super) async fn ready_with_shares(State(web): State<Arc<Web>>, Query(asked):
         Some(shares) if shares.all_work() => true,
         Some(shares) if asked.need == Need::Most => {
             let own = working(&shares.statuses());
-            own > 0 && own >= web.most_shares.get((), most_shares_elsewhere(&web)).await
+            own > 0 && own >= web.most_shares.get(most_shares_elsewhere(&web)).await
         }
         Some(_) | None => false,
     };

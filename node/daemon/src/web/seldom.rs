@@ -7,29 +7,28 @@ use tokio::time::Instant;
 
 /// Finds something out at most once in a while.
 #[derive(Debug)]
-pub(super) struct Seldom<K, T> {
+pub(super) struct Seldom<T> {
     every: Duration,
-    last: Mutex<Last<K, T>>,
+    last: Mutex<Last<T>>,
 }
 
 #[derive(Debug)]
-struct Last<K, T> {
+struct Last<T> {
     begun: Option<Instant>,
     /// None if whoever wanted to know has gone away meanwhile.
-    found: Option<(K, T)>,
+    found: Option<T>,
 }
 
-impl<K: PartialEq, T: Clone> Seldom<K, T> {
-    pub(super) fn every(every: Duration) -> Seldom<K, T> {
+impl<T: Clone> Seldom<T> {
+    pub(super) fn every(every: Duration) -> Seldom<T> {
         Seldom { every, last: Mutex::new(Last { begun: None, found: None }) }
     }
 
-    /// What was found out for this key lately, or is found out now. Whoever comes meanwhile waits, for the same answer if he wants the same.
-    pub(super) async fn get(&self, key: K, find: impl Future<Output = T>) -> T {
+    /// A recent answer, or else a new one. A caller that comes meanwhile waits for the same answer.
+    pub(super) async fn get(&self, find: impl Future<Output = T>) -> T {
         let mut last = self.last.lock().await;
         if let Some(begun) = last.begun {
-            if let Some((known, found)) = &last.found
-                && *known == key
+            if let Some(found) = &last.found
                 && begun.elapsed() < self.every
             {
                 return found.clone();
@@ -38,7 +37,7 @@ impl<K: PartialEq, T: Clone> Seldom<K, T> {
         }
         (last.begun, last.found) = (Some(Instant::now()), None);
         let found = find.await;
-        last.found = Some((key, found.clone()));
+        last.found = Some(found.clone());
         found
     }
 }
@@ -50,18 +49,16 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_same_is_found_out_once_and_something_else_after_a_while() {
-        let (seldom, times) = (Seldom::every(Duration::from_millis(200)), AtomicU32::new(0));
-        let find = async |key: &'static str| seldom.get(key, async { times.fetch_add(1, Ordering::Relaxed) }).await;
+    async fn an_answer_is_found_once_in_a_while() {
+        let every = Duration::from_millis(200);
+        let (seldom, times) = (Seldom::every(every), AtomicU32::new(0));
+        let find = async || seldom.get(async { times.fetch_add(1, Ordering::Relaxed) }).await;
+        assert_eq!((find().await, find().await), (0, 0));
+        tokio::time::sleep(every).await;
+        // A caller that leaves does not bring the next search forward.
         let begun = Instant::now();
-        assert_eq!((find("a").await, find("a").await), (0, 0));
-        assert_eq!(find("b").await, 1);
-        assert!(begun.elapsed() >= Duration::from_millis(200));
-        // Who goes away while it is found out does not bring the next time forward.
-        let given_up = seldom.get("c", std::future::pending());
-        assert!(tokio::time::timeout(Duration::from_millis(300), given_up).await.is_err());
-        let begun = Instant::now();
-        assert_eq!(find("c").await, 2);
-        assert!(begun.elapsed() >= Duration::from_millis(50));
+        assert!(tokio::time::timeout(every / 2, seldom.get(std::future::pending())).await.is_err());
+        assert_eq!(find().await, 1);
+        assert!(begun.elapsed() >= every);
     }
 }

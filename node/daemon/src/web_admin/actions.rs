@@ -21,7 +21,7 @@ use super::form::{Fields, url};
 use super::frame::{Visit, link, success};
 use super::record_form::{field_names, shown_value};
 use super::{changes, new_share, records};
-use crate::catalog::CatalogNode;
+use crate::catalog::{CatalogNode, Premise};
 use crate::own_survey::Surveyor;
 
 /// The time for a page and its style sheet to reach the browser, before the node's addresses move.
@@ -67,7 +67,7 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
         new_share::ACTION => return Box::pin(create_share(visit, form)).await,
         "undo" => {
             let number = form.get("number").parse().map_err(|_| malformed("number"))?;
-            let response = changes::submit(visit, form, None, number).await?;
+            let response = changes::submit(visit, form, None, number, None).await?;
             return Ok(outcome_of(visit, form, &response, format!("Undid change {number}.")));
         }
         "take-snapshot" => {
@@ -173,21 +173,19 @@ async fn change(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
     let kind = [Kind::Share, Kind::User, Kind::Group].into_iter().find(|kind| kind.name() == form.get("kind"));
     let (kind, name) = (kind.ok_or_else(|| malformed("kind"))?, form.get("name"));
     let record = |settings| pb::CatalogRecord { kind: kind.name().to_owned(), name: name.to_owned(), settings };
-    let catalog = visit.site.node().applied();
-    let (verb, change) = match form.get("action") {
-        // The catalog would give an existing user the new password.
-        "add" if Record::find(&catalog, kind, name.trim_start_matches('\u{feff}').trim()).is_some() => {
-            return Err(Status::already_exists(format!(
-                "The {} {} exists already. Nothing was changed.",
-                kind.name(),
-                quoted(name)
-            )));
+    let (verb, change, premise) = match form.get("action") {
+        "add" => {
+            let new = Record::new(kind, name.trim_start_matches('\u{feff}').trim());
+            // The catalog would give an existing user the new password.
+            ("Added", Change::Add(record(settings(&new, form)?)), Some(Premise::Missing(new)))
         }
-        "add" => ("Added", Change::Add(record(settings(&Record::new(kind, name), form)?))),
-        "set" => ("Changed", Change::Set(record(settings(&records::named(visit, kind, name).await?, form)?))),
-        _ => ("Removed", Change::Remove(record(Vec::new()))),
+        "set" => {
+            let present = records::named(visit, kind, name).await?;
+            ("Changed", Change::Set(record(settings(&present, form)?)), Some(Premise::Unchanged(present)))
+        }
+        _ => ("Removed", Change::Remove(record(Vec::new())), None),
     };
-    let mut response = changes::submit(visit, form, Some(change), 0).await?;
+    let mut response = changes::submit(visit, form, Some(change), 0, premise).await?;
     if kind == Kind::Share && form.get("action") == "add" && response.awaits_consent == 0 {
         unfenced::warn(&visit.site.node().others, name, &mut response.outcome.get_or_insert_default().warnings).await;
     }
@@ -207,7 +205,7 @@ async fn change_list(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status
     };
     let settings = vec![pb::CatalogSetting { key: format!("{key}{sign}"), values: vec![item.to_owned()] }];
     let change = Change::Set(pb::CatalogRecord { kind: kind.name().to_owned(), name: name.to_owned(), settings });
-    let response = changes::submit(visit, form, Some(change), 0).await?;
+    let response = changes::submit(visit, form, Some(change), 0, None).await?;
     Ok(outcome_of(visit, form, &response, format!("{verb} {} {preposition} {list}.", quoted(account))))
 }
 

@@ -12,14 +12,14 @@ use super::form::Fields;
 use super::frame::{Visit, hidden, text, warnings};
 use super::listing::{Listing, Row};
 use super::record_form::{PASSWORD_FIELDS, password_inputs};
-use crate::catalog::ChangeOptions;
+use crate::catalog::{ChangeOptions, Premise};
 
 /// The pages' forms have this field. A program that posts without it gets warnings, and is not
 /// asked to confirm.
 pub(super) const ASKS_FIRST: &str = "asks";
 /// With this value of that field, a plan without risks has to be confirmed too.
 pub(super) const ALWAYS: &str = "always";
-/// The field with the risks to which the administrator has agreed.
+/// The field that names the plan to which the administrator has agreed, and the catalog's version.
 const CONSENT: &str = "consent";
 
 /// The request for a form. `change` is none if the form undoes a change.
@@ -38,8 +38,9 @@ pub(super) async fn submit(
     form: &Fields,
     change: Option<pb::change_catalog_request::Change>,
     undo: u64,
+    premise: Option<Premise>,
 ) -> Result<pb::ChangeWithPlanResponse, Status> {
-    let options = ChangeOptions { always_asks: form.get(ASKS_FIRST) == ALWAYS, ..ChangeOptions::default() };
+    let options = ChangeOptions { always_asks: form.get(ASKS_FIRST) == ALWAYS, premise, ..ChangeOptions::default() };
     Box::pin(visit.site.node().change_audited(request(form, change, undo), options)).await
 }
 
@@ -71,6 +72,9 @@ pub(super) fn question(visit: &Visit<'_>, form: &Fields, response: &pb::ChangeWi
     html! {
         h1 { "Confirm this change" }
         p { "Nothing has changed yet." }
+        @if form.find(CONSENT).is_some() {
+            (warnings(&["The catalog has changed since you saw the plan. This is the present one.".to_owned()]))
+        }
         @if let Some(outcome) = &response.outcome { (warnings(&outcome.warnings)) }
         (plan(response))
         form.record method="post" {

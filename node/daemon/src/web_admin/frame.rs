@@ -69,7 +69,7 @@ pub(super) fn table_with_titles(
 
 pub(super) fn notices(report: &ClusterReport) -> Markup {
     let mut markup = String::new();
-    page::notices(&mut markup, report);
+    page::notices(&mut markup, report.health.notices());
     PreEscaped(markup)
 }
 

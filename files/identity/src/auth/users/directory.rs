@@ -25,6 +25,12 @@ pub trait Directory: fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
         Vec::new()
     }
 
+    /// True if an operator has disabled the user of this name.
+    fn is_disabled(&self, name: &str) -> bool;
+
+    /// True if a user had this uid when an operator removed that user.
+    fn has_removed_user_with(&self, uid: u32) -> bool;
+
     /// True if the file of users no longer counts.
     fn replaces_file(&self) -> bool;
 

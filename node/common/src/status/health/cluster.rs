@@ -8,6 +8,7 @@ use super::{Finding, Trouble, Verdict};
 use crate::status::ClusterReport;
 use crate::status::addresses::{AddressReport, PoolReport};
 use crate::status::domain::DomainReport;
+use crate::status::fences::FenceReport;
 
 pub(super) fn check_cluster(report: &ClusterReport) -> Vec<Finding> {
     let versions: BTreeSet<&str> = report.members.iter().filter_map(|member| member.version.as_deref()).collect();
@@ -22,7 +23,10 @@ pub(super) fn check_cluster(report: &ClusterReport) -> Vec<Finding> {
         let is_silent = report.member(&fence.node).is_none_or(|member| !member.up);
         let needs_operator = fence.problem.is_some() || fence.lacks_fence && is_silent;
         let finding = Finding::of_cluster(if needs_operator { Verdict::Bad } else { Verdict::Warning }, "fence", fence.to_string());
-        findings.push(finding.with_notice(fence.to_string()).degrading(Trouble::Fence, fence.headline()));
+        let without_paths = FenceReport { paths: Vec::new(), ..fence.clone() };
+        findings.push(
+            finding.with_notice(fence.to_string()).in_public(without_paths.to_string()).degrading(Trouble::Fence, fence.headline()),
+        );
     }
     for share in report.shares.iter().filter(|share| share.served_by.is_empty()) {
         let Some(drained) = share.drained.first() else { continue };

@@ -46,17 +46,25 @@ fn of_service(node: &str, pb::ShareStatus { name, served, problems, file_system,
     if !served {
         let why = problems.join("; ");
         let unserved = finding(Verdict::Bad, format!("'{name}' is not served: {why}")).degrading(Trouble::Unserved, node);
-        return vec![unserved.with_notice(format!("{node} does not serve share '{name}': {why}"))];
+        let nameless = format!("{node} does not serve share '{name}': tenure doctor says why");
+        return vec![unserved.with_notice(format!("{node} does not serve share '{name}': {why}")).in_public(nameless)];
     }
     let of_problem = |problem: &String| {
         let found = format!("'{name}': {problem}");
         let troubles =
             [(ENDANGERS_DATA, Trouble::BadMount), (files::Shares::TURNED_READ_ONLY, Trouble::BadMount), (HANGS, Trouble::Hangs)];
         match troubles.into_iter().find(|(start, _)| problem.starts_with(start)) {
-            Some((_, trouble)) => finding(Verdict::Bad, found)
+            // The rest of a problem may name a file.
+            Some((start, trouble)) => finding(Verdict::Bad, found)
                 .with_notice(format!("{node} serves share '{name}', but {problem}"))
+                .in_public(format!(
+                    "{node} serves share '{name}', but {}: tenure doctor says more",
+                    start.trim_end_matches([':', ' '])
+                ))
                 .degrading(trouble, node),
-            None => finding(Verdict::Warning, found).with_notice(format!("{node} on share '{name}': {problem}")),
+            None => finding(Verdict::Warning, found)
+                .with_notice(format!("{node} on share '{name}': {problem}"))
+                .in_public(format!("{node} has a warning on share '{name}': tenure doctor shows it")),
         }
     };
     std::iter::once(finding(Verdict::Ok, format!("'{name}' is served: {file_system}")))
