@@ -11,6 +11,8 @@ use super::{Draft, Kind, Record};
 
 /// The key with the number of times that an account of a name was removed.
 const REMOVALS: &str = "removals";
+/// The key with the SID of the removed account.
+pub(super) const HOLDER: &str = "holder";
 
 /// The SID of the first account with a name. A user gets the one that a file of users would give,
 /// so that access lists go on working.
@@ -28,7 +30,7 @@ fn accounts(records: &[Record]) -> impl Iterator<Item = &Record> {
 
 /// The record under `name` that remembers this account.
 fn remembering(name: String, account: &Record) -> Record {
-    Record::new(Kind::Former, name).with("sid", account.text("sid").unwrap_or_default())
+    Record::new(Kind::Former, name).with(HOLDER, account.text("sid").unwrap_or_default())
 }
 
 impl Draft {
@@ -41,12 +43,12 @@ impl Draft {
         }
     }
 
-    /// The trace of the last removed account with this one's name. Its key `sid` has that SID.
+    /// The trace of the last removed account with this one's name.
     pub(super) fn former_namesake(&self, account: &Record) -> Option<Record> {
         self.get(Kind::Former, &first_sid(account))
     }
 
-    /// The trace of the last removed account with this id, with the keys `account` and `sid`.
+    /// The trace of the last removed account with this id. Its key `account` has the name.
     pub(super) fn former_holder(&self, id: UnixId) -> Option<Record> {
         self.get(Kind::Former, &id.sid().to_string())
     }

@@ -7,6 +7,7 @@ use lease::case;
 use super::{Effect, Plan};
 use crate::accounts::{ADMINISTRATORS, group_sids, unix_id};
 use crate::draft::Records;
+use crate::former::HOLDER;
 use crate::{Draft, Kind, Record, key, quoted};
 
 pub(super) fn add_account(plan: &mut Plan, before: Option<&Record>, after: Option<&Record>, draft: &Draft) {
@@ -42,7 +43,7 @@ pub(super) fn add_account(plan: &mut Plan, before: Option<&Record>, after: Optio
 
 /// The steps for an account that gets the name or the id of a removed one.
 fn add_inheritance(plan: &mut Plan, before: Option<&Record>, account: &Record, draft: &Draft) {
-    let is_another = |former: &Record| former.text("sid") != account.text("sid");
+    let is_another = |former: &Record| former.text(HOLDER) != account.text("sid");
     if let Some(id) = unix_id(account).filter(|id| before.and_then(unix_id) != Some(*id))
         && let Some(former) = draft.former_holder(id).filter(is_another)
     {

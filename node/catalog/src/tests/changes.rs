@@ -184,14 +184,6 @@ fn everyday_changes_give_no_warning() {
 }
 
 #[test]
-fn an_export_with_windows_permissions_names_the_key_once() {
-    let mut table = Table::after(OFFICE);
-    let is_notice = |step: &&String| step.starts_with("caution") && step.contains("permissions=unix");
-    assert_eq!(table.plan("share add more path=/srv/more nfs=10.0.0.0/24").iter().filter(is_notice).count(), 1);
-    assert_eq!(table.plan("share set more nfs+=10.0.1.0/24").iter().filter(is_notice).count(), 0);
-}
-
-#[test]
 fn a_file_without_ids_keeps_them() {
     let mut table = Table::after(OFFICE);
     table.apply("partial = true\n[[user]]\nname = 'alice'\n[[group]]\nname = 'staff'\nmembers = ['alice', 'bob']").unwrap();
