@@ -99,7 +99,7 @@ fn on_a_telephone_no_word_is_broken_and_nothing_is_beside_the_screen() {
     nodes.operate(&["lease", "break", "0000000000000000000000000000000a", "--to", "R", "--yes"]);
     // A copy that may measure itself, which the page lets nobody do.
     let style = format!("<style>{}</style>", get(&address, "/page.css"));
-    let page = get(&address, "/?file=report.doc");
+    let page = get(&address, "/");
     let page = page.replace("<link rel=\"stylesheet\" href=\"page.css\">", &style);
     let page = page.replace("<script src=\"live.js\" defer></script>", MEASURE);
     assert!(page.contains("RWH → R") && page.contains("<style>") && page.contains(MEASURE), "{page}");

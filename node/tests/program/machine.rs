@@ -131,6 +131,5 @@ async fn each_form_of_a_path_finds_the_open_file() {
         let output = node.nodes.operate(&["file", "who", path]);
         assert!(output.status.code() == Some(1) && err(&output).contains(why), "{path}: {}", err(&output));
     }
-    assert!(node.page("/?file=//nas/files/a+b/B%C3%BCcher.xlsx").expect("a page").contains("1 open, 0 waiting"));
-    assert!(node.page("/?file=none").expect("a page").contains("no such file"));
+    assert!(!node.page("/").expect("a page").contains("cher.xlsx"), "nobody has logged on to the status page");
 }

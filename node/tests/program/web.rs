@@ -66,9 +66,7 @@ fn a_node_says_whether_it_lives_and_whether_it_serves() {
     nodes.start(3);
     nodes.leader();
     until("readiness", || (ask(&pages[&1], "GET /readyz").0 == 200).then_some(()));
-    for (request, status) in
-        [("GET /else", 404), ("POST /", 405), ("GET /live.js", 200), ("GET /page.css", 200), ("GET /?file=%ff", 200)]
-    {
+    for (request, status) in [("GET /else", 404), ("POST /", 405), ("GET /live.js", 200), ("GET /page.css", 200)] {
         assert_eq!(ask(&pages[&1], request).0, status, "{request}");
     }
 }
