@@ -75,6 +75,7 @@ impl CatalogNode {
             | Kind::PastChange
             | Kind::Reversal
             | Kind::Vacated
+            | Kind::Former
             | Kind::SecretReversal
             | Kind::Token => false,
         }
