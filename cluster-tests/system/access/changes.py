@@ -75,13 +75,15 @@ def check_a_script_exposes_and_deletes_only_with_yes() -> None:
     with serving("allow=alice", "deny_write=bob") as (cluster, top):
         before = cluster.do("export")
         omitting = f'partial = true\n[[share]]\nname = "data"\npath = "{top}"\n'
-        for command in ("share set data allow=", "share remove data", "user remove bob", "apply -"):
+        for command in ("share set data allow=", "share set data deny_write=", "apply -"):
             refused = cluster.tenure(*command.split(), text=omitting, agrees=False)
             has(refused.stderr, "warning: ", "Pass --yes")
             equal((command, refused.returncode, cluster.do("export")), (command, 2, before))
         for command in ("share set data allow+=bob", "share set data allow-=bbo", "share set data allow= --yes"):
             equal((command, cluster.tenure(*command.split(), agrees=False).returncode), (command, 0))
         equal(cluster.json("share", "show", "data")["allow"], [])
+        for command in ("user remove bob", "share remove data"):
+            equal((command, cluster.tenure(*command.split(), agrees=False).returncode), (command, 0))
 
 
 def check_a_removed_user_comes_back_through_another_node() -> None:

@@ -154,6 +154,11 @@ impl Plan {
     }
 }
 
+/// True for a step that gives somebody a right as a side effect.
+pub fn exposes(step: &pb::PlanStep) -> bool {
+    step.is_risk && step.effect == Effect::Gain.name()
+}
+
 /// True for a step that exposes files or deletes data. A script has to agree to it with `--yes`.
 pub fn exposes_or_deletes(step: &pb::PlanStep) -> bool {
     step.is_risk && step.effect != Effect::Caution.name()

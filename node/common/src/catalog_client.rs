@@ -6,7 +6,7 @@ use std::time::Duration;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
-use tenure_catalog::plan::{exposes_or_deletes, is_warning};
+use tenure_catalog::plan::{exposes, exposes_or_deletes, is_warning};
 use tenure_catalog::{Kind, Record, quoted};
 use tenure_sdk::Admin;
 
@@ -213,7 +213,10 @@ fn result_unless_resend(
         }
         Manner::Unattended if response.awaits_consent != 0 => {
             request.consent = response.awaits_consent;
-            if !response.plan.iter().any(exposes_or_deletes) {
+            // A removal by name is no omission, leaves all files, and can be undone.
+            let is_removal = matches!(request.change.as_ref().and_then(|change| change.change.as_ref()), Some(Change::Remove(_)));
+            let needs_yes = if is_removal { exposes } else { exposes_or_deletes };
+            if !response.plan.iter().any(needs_yes) {
                 return Ok(None);
             }
             Err(Failure::Usage(format!(
