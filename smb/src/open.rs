@@ -35,6 +35,9 @@ pub(crate) struct Open {
     /// Its CREATE is an overwrite that the client could replay, and TCP has not delivered the
     /// reply.
     pub(crate) is_unconfirmed_overwrite: AtomicBool,
+    /// The table may have the record of a truncation through this open, from this session or the
+    /// one before it.
+    pub(crate) may_have_record: AtomicBool,
 }
 
 /// A break of an oplock that was sent to the client.
@@ -50,7 +53,16 @@ impl Open {
     pub(crate) fn new(file: Arc<files::Open>, tree: u32, sequence: u16) -> Open {
         let (mode, channel) = (AtomicU32::new(file.options.bits() & MODE), Arc::<ChannelSequence>::default());
         channel.begin(sequence);
-        Open { id: file.id, file, tree, last_break: Mutex::default(), mode, channel, is_unconfirmed_overwrite: false.into() }
+        Open {
+            id: file.id,
+            file,
+            tree,
+            last_break: Mutex::default(),
+            mode,
+            channel,
+            is_unconfirmed_overwrite: false.into(),
+            may_have_record: false.into(),
+        }
     }
 
     /// The same handle of the client, for another open of the service.
@@ -64,6 +76,7 @@ impl Open {
             mode,
             channel,
             is_unconfirmed_overwrite: false.into(),
+            may_have_record: false.into(),
         }
     }
 

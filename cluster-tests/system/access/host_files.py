@@ -54,6 +54,22 @@ def check_only_an_administrator_changes_the_acl_of_a_new_top_folder() -> None:
             Smb("bob", share).put("file")
 
 
+def check_a_closed_top_protects_what_is_in_a_folder_with_a_mode() -> None:
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        cluster.do("group", "add", "administrators", "members=alice")
+        cluster.add_share("data", EXPORTED)
+        over_nfs, alice = Nfs(UIDS["alice"]), Smb("alice", "data")
+        over_nfs.make_folder("data", "made")
+        over_nfs.chmod("data/made", 0o755)
+        alice.put("made/plan")
+        equal(outcome(Smb("bob", "data").get, "made/plan"), "OK")
+        with alice.opened("", MAY_SET_LIST) as top:
+            alice.set_list(top, (unix_user(UIDS["alice"]), ALL))
+        until("bob is kept out", lambda: outcome(lambda: Smb("bob", "data").get("made/plan")) == DENIED)
+        equal(alice.get("made/plan"), b"new")
+
+
 def check_a_copy_without_extended_attributes_is_not_served() -> None:
     with Cluster(user=AS_ROOT) as cluster:
         cluster.form()

@@ -3,7 +3,7 @@
 use identity::sid::{self, ADMINISTRATORS};
 use storage::UnixRights;
 
-use super::list::{self, Entry, INHERIT_ONLY, LABEL, entries};
+use super::list::{self, Entry, INHERIT_ONLY, INHERITED, LABEL, entries};
 use super::unix_marks::UnixMarks;
 use crate::terms::SecurityInformation;
 
@@ -154,7 +154,9 @@ impl Descriptor {
             let new = from.system_for(parts);
             self.system = if staying.is_empty() { new } else { list::encode(staying.into_iter().chain(entries(&new)))? };
         }
-        let flags = flags_of(parts);
+        // Explorer writes a file's own entries back when it propagates a folder's ACL.
+        let keeps_mode = self.has_unix_rules() && !from.has_unix_rules() && self.has_own_entries_of(&from);
+        let flags = if keeps_mode { flags_of(parts) & !MODE_LIMITS_X } else { flags_of(parts) };
         self.control = self.control & !flags | from.control & flags;
         for (part, mine, other) in [
             (SecurityInformation::OWNER, &mut self.owner, from.owner),
@@ -167,9 +169,16 @@ impl Descriptor {
         }
         if parts.contains(SecurityInformation::DACL) {
             self.control |= DACL_PRESENT;
-            self.marks = from.marks;
+            self.marks = if keeps_mode { self.marks } else { from.marks };
         }
         Some(())
+    }
+
+    /// True if both lists have the same entries that are not inherited, in any order.
+    fn has_own_entries_of(&self, other: &Descriptor) -> bool {
+        let [own, others] =
+            [self, other].map(|of| entries(&of.list).filter(|entry| entry.flags & INHERITED == 0).collect::<Vec<_>>());
+        own.iter().all(|entry| others.contains(entry)) && others.iter().all(|entry| own.contains(entry))
     }
 
     /// All of it, to be kept with a file.

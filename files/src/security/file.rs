@@ -7,7 +7,7 @@ use storage::{Extra, Handle, Kind};
 use super::descriptor::{DACL_PRESENT, Descriptor};
 use super::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT};
 use super::model::{CONTROL, NEED_WRITE};
-use super::unix_marks::UnixMarks;
+use super::unix_marks::{UnixMarks, stores_unix_rules};
 use crate::config::ShareConfig;
 use crate::terms::AccessMask;
 
@@ -58,12 +58,26 @@ fn by_folders_acl(share: &ShareConfig, token: &Token, own: &Descriptor, above: &
 /// Windows lets everybody traverse a folder, but a mode such as 0644 relies on the folders above.
 /// Those with a mode have their own check. So the nearest one without a mode has to admit the user.
 pub(super) fn closing_folder(share: &ShareConfig, token: &Token, own: &Descriptor, above: &[Vec<u8>]) -> Option<usize> {
-    if !own.has_unix_rules() || token.is(&own.owner) {
+    if token.is(&own.owner) {
         return None;
+    }
+    if !own.has_unix_rules() {
+        return closed_above_a_mode(share, token, above);
     }
     let nearest = above.iter().rposition(|folder| !Descriptor::kept(folder).has_unix_rules())?;
     let admits = allowed_in(share, token, &above[..=nearest]).intersects(AccessMask::EXECUTE | AccessMask::READ_DATA);
     if admits { None } else { Some(nearest) }
+}
+
+/// The index of a closed folder that has a folder with a mode right below it. The lower one passes
+/// on the ACL of the time when it was made, so the upper one has to protect all that is in it.
+fn closed_above_a_mode(share: &ShareConfig, token: &Token, above: &[Vec<u8>]) -> Option<usize> {
+    let is_above_mode = |index: &usize| !stores_unix_rules(&above[*index]) && stores_unix_rules(&above[*index + 1]);
+    let is_closed = |index: &usize| {
+        let folder = Descriptor::kept(&above[*index]).completed(share, &above[..*index], Kind::Directory);
+        !folder.allows(token).intersects(AccessMask::EXECUTE | AccessMask::READ_DATA)
+    };
+    (0..above.len().saturating_sub(1)).filter(is_above_mode).find(is_closed)
 }
 
 /// The rights that a file which was just opened gives by itself.

@@ -93,6 +93,10 @@ impl Ids {
 
     /// True for the uid of a disabled or removed user. NFS has no logon that could refuse them.
     fn bars(&self, uid: u32) -> bool {
+        // Every client mounts as root, and squashed users act as nobody.
+        if [0, unix::NOBODY].contains(&uid) {
+            return false;
+        }
         let id = UnixId::User(uid);
         match self.users.account(&Query::Sid(id.sid())) {
             Some((name, ..)) => self.users.is_disabled(&name),

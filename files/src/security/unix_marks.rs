@@ -23,6 +23,12 @@ bitflags::bitflags! {
     }
 }
 
+/// True if a stored descriptor has [`UnixMarks::UNIX_RULES`]. Each open asks that of every folder
+/// above it, so nothing is decoded.
+pub(super) fn stores_unix_rules(bytes: &[u8]) -> bool {
+    matches!(bytes, [1, marks, ..] if UnixMarks::from_bits_truncate(*marks).contains(UnixMarks::UNIX_RULES))
+}
+
 impl Descriptor {
     pub(super) fn has_unix_rules(&self) -> bool {
         self.marks.contains(UnixMarks::UNIX_RULES)

@@ -7,6 +7,7 @@ mod reconnect;
 mod respond;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use files::{CreateAction, Created, Share};
 
@@ -108,6 +109,7 @@ async fn create<'m>(context: &mut Context, message: &'m [u8]) -> Result<(Created
         loan.open = None;
     }
     let open = Arc::new(Open::new(Arc::clone(&created.open), tree.id, context.header.channel_sequence()));
+    open.may_have_record.store(context.is_of_returned_client() && context.client_repeats_requests(), Ordering::Relaxed);
     // Linux creates most files with an overwriting disposition. The node does not track the
     // delivery of those replies, because that would cost a task for each new file.
     let is_new_file_of_linux = is_of_linux && created.action == CreateAction::Created;

@@ -2,6 +2,7 @@
 //! after a failover (docs/repeats.md).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use files::{Purpose, Share, SmbPath, Waiter as _, Wanted};
 
@@ -98,25 +99,22 @@ pub(super) async fn was_done_before(
 }
 
 /// Runs before a SET_INFO of a file. True if it is a truncation through a handle of Linux, and an
-/// earlier try has made it.
-///
-/// Linux repeats such a request with its old FileId, or by path. It reconnects the handle before a
-/// new truncation, so a request through a connected handle is no repeat.
+/// earlier try has made it. Linux repeats that through the reconnected handle, or by path.
 pub(super) async fn was_truncated_before(context: &mut Context, open: &Open, set: &SetInfoRequest<'_>) -> Result<bool, NtStatus> {
     let is_linux = context.client_repeats_requests() && !context.is_mac();
-    if set.class != FileClass::EndOfFile.code() || !is_linux || context.request_key().is_some() {
+    if !is_linux || context.request_key().is_some() {
         return Ok(false);
     }
+    if set.class != FileClass::EndOfFile.code() {
+        return context.end_truncation(open).await.map(|()| false);
+    }
     let (Ok(asked), Some(share)) = (EndOfFile::decode(set.data), context.share()) else { return Ok(false) };
-    let change = Change::Alteration(open.path(), vec![setting_of(set)]);
-    if context.borrowed_open(open.id).is_some() {
-        return context.begin_change(&share, &change).await;
-    }
     // Linux follows each overwrite with a truncation that changes nothing, and so needs no key.
-    if open.stat(&mut context.caller()?).await.map_err(status)?.size != asked.end_of_file {
-        context.begin_new_change(&share, &change).await?;
+    if open.stat(&mut context.caller()?).await.map_err(status)?.size == asked.end_of_file {
+        return Ok(false);
     }
-    Ok(false)
+    open.may_have_record.store(true, Ordering::Relaxed);
+    context.begin_change(&share, &Change::Alteration(open.path(), vec![setting_of(set)])).await
 }
 
 fn setting_of(set: &SetInfoRequest<'_>) -> Vec<u8> {

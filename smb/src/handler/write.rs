@@ -22,6 +22,7 @@ pub(super) async fn answer(context: &mut Context, message: &[u8], out: &mut Vec<
     transfer::check(context, count)?;
     let at = if request.offset == AT_THE_END { WriteAt::End } else { WriteAt::Offset(request.offset) };
     let through = request.flags.contains(WriteFlags::WRITE_THROUGH) || open.mode().contains(CreateOptions::WRITE_THROUGH);
+    context.end_truncation(&open).await?;
     let data = context.keep(request.data);
     open.write(&mut context.caller()?, at, data, through).await.map_err(status)?;
     WriteResponse { count }.encode(out);

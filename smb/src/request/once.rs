@@ -73,33 +73,6 @@ impl Context {
 
     /// Begins the change that this compound asks for. True if an earlier try has done all its work.
     pub(crate) async fn begin_change(&mut self, share: &Arc<Share>, change: &Change) -> Result<bool, NtStatus> {
-        let slots = self.give_key_for(share, change)?;
-        let turn = if self.is_of_returned_client() { self.turn_of(share, change).await? } else { Turn::First };
-        if turn != Turn::First {
-            // The record has to end with this reply, even if the repeat fails before it gets there.
-            self.note_key_sent();
-            return Ok(turn == Turn::Done);
-        }
-        for slot in slots {
-            self.end_any_record(slot).await?;
-        }
-        Ok(false)
-    }
-
-    /// Like [`begin_change`](Context::begin_change), for a request that is known to be no repeat.
-    pub(crate) async fn begin_new_change(&mut self, share: &Share, change: &Change) -> Result<(), NtStatus> {
-        for slot in self.give_key_for(share, change)? {
-            self.end_any_record(slot).await?;
-        }
-        // The change itself would take an equal record for that of its first try.
-        for pending in std::mem::take(&mut self.compound.records.pending_forgets) {
-            pending.finish_now().await.map_err(|error| status(error.into()))?;
-        }
-        Ok(())
-    }
-
-    /// Sets the compound's key. Returns the slots whose records the change outdates.
-    fn give_key_for(&mut self, share: &Share, change: &Change) -> Result<Vec<u64>, NtStatus> {
         let folder_of = |path: &SmbPath| path.parent().unwrap_or_default();
         // The first path gives the slot. A change of a name also ends the records of that entry.
         let (words, changed) = match change {
@@ -117,7 +90,16 @@ impl Context {
         let mut slots: Vec<u64> = changed.iter().map(|path| self.slot_of(share, path)).collect::<Result<_, _>>()?;
         slots.dedup();
         self.give_key(slots[0], words)?;
-        Ok(slots)
+        let turn = if self.is_of_returned_client() { self.turn_of(share, change).await? } else { Turn::First };
+        if turn != Turn::First {
+            // The record has to end with this reply, even if the repeat fails before it gets there.
+            self.note_key_sent();
+            return Ok(turn == Turn::Done);
+        }
+        for slot in slots {
+            self.end_any_record(slot).await?;
+        }
+        Ok(false)
     }
 
     async fn turn_of(&mut self, share: &Share, change: &Change) -> Result<Turn, NtStatus> {
@@ -176,6 +158,17 @@ impl Context {
             self.end_any_record(self.slot_of(share, path)?).await?;
         }
         Ok(())
+    }
+
+    /// Ends the record of a truncation through this open, because its client has gone on to
+    /// another change. The next equal truncation is then a new one.
+    pub(crate) async fn end_truncation(&mut self, open: &Open) -> Result<(), NtStatus> {
+        if !open.may_have_record.swap(false, Ordering::Relaxed) {
+            return Ok(());
+        }
+        let Some(share) = self.share() else { return Ok(()) };
+        let slot = self.slot_of(&share, &open.path())?;
+        Box::pin(self.end_any_record(slot)).await
     }
 
     /// Ends an earlier session's record in the folder of a new entry. That has to wait until the

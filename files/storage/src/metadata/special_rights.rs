@@ -55,7 +55,7 @@ impl Volume {
     pub(crate) fn store_special_rights(&self, id: FileId, rights: SpecialRights) -> Result<()> {
         let bytes = [rights.uid, rights.gid, rights.mode].map(u32::to_le_bytes);
         let folder = hidden_folder::directory(self.hidden(), FOLDER)?;
-        hidden_folder::replace(&folder, &id.to_string(), bytes.as_flattened(), false)
+        hidden_folder::replace(&folder, &id.to_string(), bytes.as_flattened(), true)
     }
 
     /// A later special file can get the same id, and must not get these owners with it.

@@ -189,7 +189,8 @@ impl Volume {
         let mut refusal = None;
         if change.uid.is_some() || change.gid.is_some() {
             match chownat(file, "", change.uid.map(Uid::from_raw), change.gid.map(Gid::from_raw), AtFlags::EMPTY_PATH) {
-                Err(errno @ rustix::io::Errno::PERM) => refusal = Some(errno),
+                // INVAL: the node's user namespace lacks that id.
+                Err(errno @ (rustix::io::Errno::PERM | rustix::io::Errno::INVAL)) => refusal = Some(errno),
                 changed => changed?,
             }
         } else if mode.is_none() {
