@@ -40,6 +40,7 @@ impl Draft {
     /// Takes removed accounts out of the records that name them. Records of the kinds in `described` stay as their document has them.
     pub(super) fn forget(&mut self, removed: &[Record], described: &BTreeSet<Kind>) {
         self.retire_names(removed);
+        self.retire_ids(removed);
         let names_of = |kinds: &[Kind]| -> BTreeMap<String, &Record> {
             removed.iter().filter(|record| kinds.contains(&record.kind)).map(|record| (case::fold(&record.name), record)).collect()
         };
@@ -66,7 +67,7 @@ impl Draft {
                     let gone = record.list(key).iter().filter(is_gone).cloned().collect();
                     record.set_list(key, changed_list(key, record.list(key), How::Take, gone));
                 }
-                // NFS clients go on sending the id of a removed account, so it has to stay restricted.
+                // NFS clients go on sending a removed account's id, so it stays restricted.
                 let restrictions = if before.text(key::NFS).is_some() { &RESTRICTIONS[..] } else { &[] };
                 for (from, to) in restrictions {
                     let accounts = before.list(from).iter().filter(is_gone).filter_map(|name| names.get(&case::fold(name)));

@@ -55,9 +55,7 @@ impl Draft {
         if record.kind == Kind::Domain {
             self.forget_computer();
         }
-        let removed = [record];
-        self.retire_ids(&removed);
-        self.forget(&removed, &BTreeSet::new());
+        self.forget(&[record], &BTreeSet::new());
         Ok(())
     }
 
@@ -88,7 +86,6 @@ impl Draft {
         for record in &gone {
             self.delete(record.kind, &record.name);
         }
-        self.retire_ids(&gone);
         self.forget(&gone, &document.kinds);
         // The keys `groups` of the users count too.
         if document.kinds.contains(&Kind::User) {

@@ -60,7 +60,7 @@ impl Draft {
         };
         for user in users.iter().filter(|user| user.text("uid").is_none() && (has_lists || user.flag(key::DISABLED))) {
             let Both { old: before, new: Some(after) } = judges.map(|judge| judge.user(&user.name)) else { continue };
-            // A user who is disabled only now has a new restriction, whatever the lists have missed.
+            // Disabling a user is a new restriction, whatever the lists have missed before.
             let before = before.filter(|before| before.token.is_barred() || !after.token.is_barred());
             for (old, new) in &exports {
                 if !new.misses(&after) || old.as_ref().zip(before.as_ref()).is_some_and(|(old, before)| old.misses(before)) {

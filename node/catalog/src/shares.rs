@@ -308,7 +308,7 @@ fn read_lists(share: &Record, catalog: &impl Records, spec: &mut ShareSpec) {
     spec.write = share.text(key::WRITE).map(|_| sids(key::WRITE));
     spec.deny_write = sids(key::DENY_WRITE);
     spec.unix.admins = sids(key::ADMINS);
-    // A name without a SID could be anybody's, so its restriction binds all who come over a network.
+    // A name without a SID could be anybody's, so its restriction binds all clients.
     let has_unknown = |key: &Key| share.list(key).iter().any(|name| listed_sid(share, catalog, name).is_none());
     if has_unknown(key::DENY) {
         spec.deny.extend(Sid::decode(&NETWORK));

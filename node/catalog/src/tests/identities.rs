@@ -61,6 +61,15 @@ fn a_file_enables_only_a_user_of_whom_it_says_so() {
 }
 
 #[test]
+fn nfs_refuses_the_uid_of_a_user_whose_addition_is_undone() {
+    let mut table = Table::after(&[OFFICE, &[EXPORT, "user add kim uid=1500"]].concat());
+    let addition = table.last_number();
+    table.run("user set kim disabled=true").unwrap();
+    table.undo(addition).unwrap();
+    assert_eq!(table.level_of_uid(1500), Level::Nothing);
+}
+
+#[test]
 fn nfs_refuses_the_uid_of_a_disabled_or_removed_user() {
     let mut table = Table::after(&[OFFICE, &[EXPORT]].concat());
     for (command, level) in [
