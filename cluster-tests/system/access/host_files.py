@@ -43,6 +43,21 @@ def check_a_file_of_another_host_user_is_no_more_open_than_its_mode() -> None:
         equal(bob.get("private"), b"old")
 
 
+def check_private_files_of_root_stay_closed_under_a_node_that_is_root() -> None:
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        top = cluster.add_share("data", EXPORTED)
+        os.chown(put(top / "private", mode=0o600), 0, 0)
+        os.chown(put(top / "of-group", mode=0o640), 0, 42)
+        os.chown(put(top / "public", mode=0o644), 0, 0)
+        os.chown(put(top / "closed", None, 0o700), 0, 0)
+        os.chown(put(top / "closed/inside", mode=0o644), 0, 0)
+        bob, over_nfs = Smb("bob", "data"), Nfs(UIDS["bob"])
+        for name in ("private", "of-group", "closed/inside"):
+            equal((name, outcome(bob.get, name), outcome(over_nfs.read, f"data/{name}")), (name, DENIED, "ACCESS"))
+        equal(outcome(bob.put, "public"), "OK")
+
+
 def check_only_an_administrator_changes_the_acl_of_a_new_top_folder() -> None:
     with Cluster(user=AS_ROOT) as cluster:
         cluster.form()

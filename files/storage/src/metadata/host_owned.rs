@@ -45,6 +45,14 @@ impl NodeUser {
     pub(crate) fn owns(self, facts: &Statx) -> bool {
         [self.uid, self.first_uid].contains(&facts.stx_uid) || facts.stx_uid == 0 && facts.stx_ino == self.top_inode
     }
+
+    /// True if the mode of a file without a descriptor does not count. Under a node that runs as
+    /// root, the administrator's private files have the node's uid, and differ only by their mode.
+    fn may_serve_openly(self, facts: &Statx) -> bool {
+        let has_bits = |bits: u16| facts.stx_mode & bits != 0;
+        let is_private = !has_bits(0o007) && (!has_bits(0o070) || facts.stx_gid != 0);
+        self.owns(facts) && !(facts.stx_uid == 0 && is_private && facts.stx_ino != self.top_inode)
+    }
 }
 
 impl UnixRights {
@@ -76,10 +84,10 @@ impl Volume {
             Some(facts) => *facts,
             None => identity::facts(&file)?,
         };
-        let is_own = self.node_user().owns(&facts);
-        if is_own && !stored.is_empty() {
+        if !stored.is_empty() && self.node_user().owns(&facts) {
             return Ok(stored);
         }
+        let is_own = self.node_user().may_serve_openly(&facts);
         let names = xattr::Names::of(&file)?;
         let of_samba = self.acl_attribute_among(&names);
         if is_own && of_samba.is_none() {
@@ -89,8 +97,8 @@ impl Volume {
         if let Some(name) = of_samba
             && let Some(value) = xattr::get(&file, name)?
         {
-            // A chmod cancels Samba's ACL, but the mode of the node's own file protects nothing.
-            // So the ACL counts in any case.
+            // smbd ignores its ACL after a chmod on the host. Here it still counts, because
+            // without it nothing would protect a file of the node's user.
             rights.descriptor = ntacl::decode(&value, &rights).unwrap_or_default().0;
         }
         Ok(if is_own { rights.descriptor } else { [&[OF_HOST_USER], &rights.encode()[..]].concat() })
@@ -98,6 +106,6 @@ impl Volume {
 
     /// The descriptor in a file's bundle, if nothing else has to be read to know that it counts.
     pub(crate) fn bundled_descriptor_if_final(&self, bundled: Option<Vec<u8>>, facts: &Statx) -> Option<Vec<u8>> {
-        bundled.filter(|descriptor| !self.is_unix() && (has_acl(descriptor) || self.node_user().owns(facts)))
+        bundled.filter(|descriptor| !self.is_unix() && (has_acl(descriptor) || self.node_user().may_serve_openly(facts)))
     }
 }

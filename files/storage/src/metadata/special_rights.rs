@@ -16,6 +16,8 @@ use crate::sys::{AtFlags, unlinkat};
 use crate::volume::Volume;
 
 const FOLDER: &str = "owners";
+/// What a damaged record stands for.
+const CLOSED: SpecialRights = SpecialRights { uid: 0, gid: 0, mode: 0 };
 
 /// It is stored as three little-endian numbers of 4 bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,8 +48,8 @@ impl Volume {
         if may_be_stale {
             entries::look_up_again(&folder, &Name::file(&name)?);
         }
-        let bytes = hidden_folder::read(&folder, &name)?.unwrap_or_default();
-        let (&[uid, gid, mode], []) = bytes.as_chunks::<4>() else { return Ok(None) };
+        let Some(bytes) = hidden_folder::read(&folder, &name)? else { return Ok(None) };
+        let (&[uid, gid, mode], []) = bytes.as_chunks::<4>() else { return Ok(Some(CLOSED)) };
         let [uid, gid, mode] = [uid, gid, mode].map(u32::from_le_bytes);
         Ok(Some(SpecialRights { uid, gid, mode }))
     }
