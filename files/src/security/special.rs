@@ -110,7 +110,7 @@ impl Share {
             allowed.insert(AccessMask::READ_ATTRIBUTES);
         }
         if self.acts_as_owner_of_special(token, special)? == Some(true) {
-            // The owner of a file could get this right by changing its ACL, which this one lacks.
+            // A special file has no ACL that its owner could change to get this right.
             allowed.insert(AccessMask::FILE_GENERIC_READ);
         }
         if special.has_owner && special.kind != SpecialKind::Symlink {

@@ -291,7 +291,7 @@ impl Volume {
         self.descriptor_with(file, id, kind, late_errors, None)
     }
 
-    /// Like [`descriptor`](Volume::descriptor), for a caller that may have just read the file's `facts`.
+    /// Like [`descriptor`](Volume::descriptor). A caller that has just read `facts` saves a call.
     pub(super) fn descriptor_with(
         &self,
         file: impl AsFd,
@@ -306,7 +306,8 @@ impl Volume {
                 self.sync_once(&file, item)?;
             }
             if !self.is_unix() {
-                // An item outlives the request, so it must not keep facts from before its promise.
+                // The caller's facts can be older than the promise that keeps a cached item valid.
+                // So the node reads them again for the cache.
                 return self.windows_descriptor(&file, id, facts.filter(|_| item.is_none()));
             }
             self.refresh_rights(&file, kind, item.as_deref(), late_errors)?;

@@ -41,8 +41,8 @@ impl Compound {
     /// The attributes of the current file.
     ///
     /// Linux asks for them when it returns a delegation, and takes any change for its own. So after
-    /// another program's change the holder gets a change time that is 1 ns too early. Its next check
-    /// then sees a difference, and drops its cache.
+    /// another program's change the holder gets a change time that is 1 ns too early. Its next
+    /// check then sees a difference, and drops its cache.
     pub(super) async fn attributes(&mut self, caller: &mut Caller<'_>, share: u64) -> Result<InodeAttributes> {
         let mut attributes = self.stored_attributes(caller, share).await?;
         if self.watch().is_some_and(|watch| watch.stamp() != Some(Stamp::of(&attributes.stat))) {

@@ -26,7 +26,7 @@ pub struct Changing {
     /// Check the change and show its plan, but change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Confirm a change that exposes files or deletes data; without a terminal, such a change needs this
+    /// Confirm a change that exposes files or deletes data; required for it without a terminal
     #[arg(long, short, env = "TENURE_ASSUME_YES", value_parser = tenure_catalog::truth)]
     pub(crate) yes: bool,
     /// Standard input has the change, so an answer has to come from the terminal itself.

@@ -84,8 +84,8 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     Ok(NtStatus::SUCCESS)
 }
 
-/// The ClientGuid of a client of 2.0.2, which sends only zeroes (MS-SMB2 2.2.3). It follows from the
-/// client's address, because the table has to recognise the client after a failover.
+/// The ClientGuid of a client of 2.0.2, which sends only zeroes (MS-SMB2 2.2.3). It follows from
+/// the client's address, because the table has to recognise the client after a failover.
 fn nameless(connection: &Connection) -> ClientGuid {
     ClientGuid::from_u128(xxh3_128(connection.origin.address.to_canonical().to_string().as_bytes()))
 }

@@ -88,7 +88,7 @@ impl Descriptor {
         self.shown_bits(self.grants(&user_with(sid)), kind)
     }
 
-    /// The mode that a client sees. As on Linux, the group's bits also cover named users and groups.
+    /// The mode that clients see. As on Linux, the group's bits cover named users and groups too.
     pub(crate) fn mode(&self, kind: Kind) -> u32 {
         let group = self.bits_of(self.group_class(), kind) | self.shown_bits(self.rights_of_named(), kind);
         self.special_bits() | self.bits_of(&self.owner, kind) << 6 | group << 3 | self.bits_of(&[], kind)

@@ -82,8 +82,9 @@ impl Generations {
         if is_marked {
             return Ok(true);
         }
-        // Older releases leave no mark, but a copy has their links, which are of another anchor.
-        // The first link of this anchor precedes the attribute, so it proves nothing.
+        // Older releases leave no mark. A copy of their share shows by its links, which are named
+        // after the original's anchor. A node that opens a new share makes the first link before
+        // the attribute, so that one link does not count.
         let first_link = match identity::synced_facts_at(hidden, &Name::file(ANCHOR)?) {
             Err(Error::NotFound) => return Ok(true),
             anchor => successor_link(anchor?.stx_ino, &[]),

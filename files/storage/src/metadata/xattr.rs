@@ -56,7 +56,8 @@ pub(crate) struct Names(Vec<u8>);
 impl Names {
     pub(crate) fn of(file: impl AsFd) -> Result<Names> {
         let list = |buffer: &mut [u8]| match flistxattr(&file, buffer) {
-            // The node may only look at this file, so it can serve no client with its contents.
+            // The node could only open this file with O_PATH. No client can get its contents, so
+            // its ACLs do not matter.
             Err(Errno::BADF) => Ok(0),
             listed => listed,
         };
