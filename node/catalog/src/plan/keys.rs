@@ -150,7 +150,10 @@ impl ShareChange<'_> {
     fn add_permissions(&mut self) {
         match (is_unix(self.before), is_unix(self.after)) {
             (true, false) => {
-                self.risk(Effect::Gain, "owners and modes no longer protect root's files, so those are open to all its users");
+                self.risk(
+                    Effect::Gain,
+                    "owners and modes no longer protect root's files, so all its users get those that are not private",
+                );
             }
             (false, true) => {
                 self.risk(Effect::Gain, "the host's owners and modes decide, so files that only an ACL has protected may be open");
