@@ -8,9 +8,10 @@ from harness.cluster import AS_ROOT, EXPORTED, UIDS, Cluster, put
 from harness.host import equal, has, run, until
 from harness.raw import outcome
 from harness.raw_nfs import Nfs
-from harness.raw_smb import MAY_SET_LIST, Smb, descriptor, unix_user
+from harness.raw_smb import MAY_DELETE, MAY_SET_LIST, Smb, descriptor, unix_user
 
 DENIED = "ACCESS_DENIED"
+MAY_EXECUTE = 0x20
 
 
 def samba_acl(uid: int) -> bytes:
@@ -83,6 +84,23 @@ def check_a_closed_top_protects_what_is_in_a_folder_with_a_mode() -> None:
             alice.set_list(top, (unix_user(UIDS["alice"]), ALL))
         until("bob is kept out", lambda: outcome(lambda: Smb("bob", "data").get("made/plan")) == DENIED)
         equal(alice.get("made/plan"), b"new")
+
+
+def check_modes_bind_smb_clients_as_under_smbd() -> None:
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        cluster.add_share("data", EXPORTED)
+        alice, bob, owner, stranger = Smb("alice", "data"), Smb("bob", "data"), Nfs(UIDS["alice"]), Nfs(UIDS["bob"])
+        for name, mode, writing in (("sticky", 0o1777, "OK"), ("own", 0o755, DENIED)):
+            owner.make_folder("data", name)
+            owner.chmod(f"data/{name}", mode)
+            alice.put(f"{name}/saved")
+            equal((name, outcome(bob.get, f"{name}/saved"), outcome(bob.put, f"{name}/saved")), (name, "OK", writing))
+            assert "OK" not in (outcome(stranger.chmod, f"data/{name}/saved", 0o600), outcome(stranger.remove, f"data/{name}", "saved"))
+        alice.put("program")
+        alice.put("program:fork")
+        owner.chmod("data/program", 0o711)
+        equal([outcome(bob.get, "program", MAY_EXECUTE), outcome(bob.open, "program:fork", MAY_DELETE)], [DENIED] * 2)
 
 
 def check_a_copy_without_extended_attributes_is_not_served() -> None:

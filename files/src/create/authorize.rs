@@ -59,8 +59,16 @@ fn within(share: &Share, token: &Token, wanted: &Wanted, (handle, stat): (&Handl
     }
     // An SMB client reads through the right to execute. smbd opens the file as the user, which the kernel refuses without the right to read.
     let only_executes = handle.file_kind() == Kind::File && !maximal.contains(AccessMask::READ_DATA);
-    if only_executes && share.volume.is_unix() && !wanted.is_of_nfs() {
+    if only_executes && !wanted.is_of_nfs() && share.has_mode(handle)? {
         maximal.remove(AccessMask::EXECUTE);
+    }
+    // The folder decides on the deletion of a file with a mode, but a stream is part of the file.
+    if handle.stream_name().is_some()
+        && !maximal.contains(AccessMask::WRITE_DATA)
+        && !share.volume.is_unix()
+        && share.has_mode(handle)?
+    {
+        maximal.remove(AccessMask::DELETE);
     }
     if handle.is_through_symlink() || !share.view.top.is_empty() && handle.stream_name().is_none() && share.is_top(&handle.path()) {
         maximal.remove(AccessMask::DELETE);

@@ -56,6 +56,11 @@ impl Share {
         }
     }
 
+    /// True if a file's permissions are those of the host, or come from a mode.
+    pub(crate) fn has_mode(&self, handle: &Handle) -> storage::Result<bool> {
+        Ok(self.volume.is_unix() || Descriptor::kept(&handle.extra(Extra::SecurityDescriptor)?).has_unix_rules())
+    }
+
     /// True for root of an NFS client, unless the export squashes it. No ACL binds that user.
     pub(super) fn is_trusted_root(&self, token: &Token) -> bool {
         self.view.uses_handles && token.uid() == Some(0)

@@ -9,6 +9,7 @@ use super::descriptor::{DACL_PROTECTED, Descriptor, SHOWS_NUMBERS};
 use super::mac::UnixNumber;
 use super::model::{HostFile, SETGID, SETUID, STICKY, mode_below};
 use super::unix::{Actor, stored};
+use super::unix_marks::stores_unix_rules;
 use super::{OwnerChange, file};
 use crate::posix::FileType;
 use crate::share::Share;
@@ -36,8 +37,32 @@ impl Share {
         }
         match self.actor(token)? {
             Some(actor) => self.unix_new(&actor, &last_of(folders)?, kind, asked, OwnerChange::default()),
-            None => Ok(windows_new(&file::of_new(token, folders, kind, asked.as_ref()), folders, kind)),
+            None => self.new_windows_file(token, folders, kind, asked),
         }
+    }
+
+    /// A file that would be open to all gets the group and the mode of a folder that has a mode.
+    /// Any user could otherwise take the file over, and get around that mode and its sticky bit.
+    fn new_windows_file(
+        &self,
+        token: &Token,
+        folders: &[Vec<u8>],
+        kind: Kind,
+        asked: Option<Descriptor>,
+    ) -> storage::Result<NewFile> {
+        let is_open = || file::passed_on(folders, kind).is_none_or(|acl| acl.binding_part_of(0o777) != 0);
+        let has_no_acl = asked.as_ref().is_none_or(|asked| !asked.has_list());
+        let Some(folder) = folders.last().filter(|folder| has_no_acl && stores_unix_rules(folder) && is_open()) else {
+            return Ok(windows_new(&file::of_new(token, folders, kind, asked.as_ref()), folders, kind));
+        };
+        let folder = Descriptor::kept(folder).with_owners();
+        let mode = 0o700 | folder.mode(Kind::Directory) & 0o077;
+        let mut asked = asked.unwrap_or_default();
+        if asked.group.is_empty() {
+            asked.group = folder.group;
+        }
+        let new = self.inherited_within(file::of_new(token, folders, kind, Some(&asked)), folders, kind, mode)?;
+        Ok(windows_new(&new, folders, kind))
     }
 
     /// The permissions of a file that an NFS client makes.

@@ -161,7 +161,11 @@ impl Draft {
             let id = unix_id(account).filter(|id| before.as_ref().and_then(unix_id) != Some(*id))?;
             let index = self.get(Kind::Sid, &id.sid().to_string())?;
             let other = index.text("account").filter(|other| *other != account.name)?;
-            Some(format!("{account} and {} both have the id {}, so each gets the other's files", quoted(other), id.number()))
+            Some(format!(
+                "{account} and {} both have the id {}, so NFS and Unix permissions take them for one",
+                quoted(other),
+                id.number()
+            ))
         };
         self.changed().filter_map(warning).take(WARNINGS_MAX).collect()
     }
@@ -226,12 +230,18 @@ pub(super) fn unix_id(account: &Record) -> Option<UnixId> {
 
 /// The SIDs of a user's groups, and those that stand for the Unix ids. The primary group comes before the others.
 pub(super) fn group_sids(catalog: &impl Records, user: &Record) -> Vec<Sid> {
-    id_sids(user).chain(user.list("groups").iter().flat_map(|name| sids_of_group(catalog, name))).collect()
+    id_sids(catalog, user).chain(user.list("groups").iter().flat_map(|name| sids_of_group(catalog, name))).collect()
 }
 
-/// The SIDs that stand for a user's uid and primary gid.
-pub(super) fn id_sids(user: &Record) -> impl Iterator<Item = Sid> {
-    unix_id(user).into_iter().chain(user.parsed("gid").map(UnixId::Group)).map(UnixId::sid)
+/// The SIDs that stand for a user's uid and primary gid, and that of the group with this gid.
+///
+/// A gid makes nobody an administrator, because only `groups` shows an operator who those are.
+pub(super) fn id_sids(catalog: &impl Records, user: &Record) -> impl Iterator<Item = Sid> {
+    let primary = user.parsed("gid").map(|gid| UnixId::Group(gid).sid());
+    let index = primary.as_ref().and_then(|sid| catalog.record(Kind::Sid, &sid.to_string()));
+    let group = index.and_then(|index| catalog.record(Kind::Group, index.text("account")?));
+    let of_group = group.filter(|group| group.text("sid") != Some(ADMINISTRATORS.1)).and_then(|group| group.parsed("sid"));
+    unix_id(user).map(UnixId::sid).into_iter().chain(primary).chain(of_group)
 }
 
 /// The SIDs that an item of a user's key `groups` gives that user.

@@ -7,7 +7,7 @@ use identity::unix::{NOBODY, UnixId};
 use lease::case;
 
 use super::accounts::{ADMINISTRATORS, unix_id};
-use super::{Draft, Kind, Record};
+use super::{Draft, Kind, Record, key};
 
 /// The key with the number of times that an account of a name was removed.
 const REMOVALS: &str = "removals";
@@ -60,7 +60,9 @@ impl Draft {
             // That group is built in, and outlasts its record.
             if first != ADMINISTRATORS.1 {
                 let earlier: u64 = self.former_namesake(account).and_then(|former| former.parsed(REMOVALS)).unwrap_or_default();
-                self.put(remembering(first, account).with(REMOVALS, earlier + 1));
+                let mut former = remembering(first, account).with(REMOVALS, earlier + 1);
+                former.set_list(key::DISABLED, account.list(key::DISABLED).to_vec());
+                self.put(former);
             }
         }
     }

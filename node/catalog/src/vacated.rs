@@ -40,9 +40,17 @@ impl Draft {
             return None;
         }
         // The catalog finds a record in any case, but paths differ by case.
-        let mut former = self.get(Kind::Vacated, path).filter(|folder| folder.name == path)?;
-        former.name = former.parsed("name")?;
-        former.kind = Kind::Share;
-        Some(former)
+        former_share(self.get(Kind::Vacated, path).filter(|folder| folder.name == path)?)
     }
+
+    /// The last share that has left each folder.
+    pub(super) fn former_shares(&self) -> impl Iterator<Item = Record> {
+        self.all(Kind::Vacated).into_iter().filter_map(former_share)
+    }
+}
+
+fn former_share(mut folder: Record) -> Option<Record> {
+    folder.name = folder.parsed("name")?;
+    folder.kind = Kind::Share;
+    Some(folder)
 }

@@ -19,10 +19,18 @@ pub(super) fn add_account(plan: &mut Plan, before: Option<&Record>, after: Optio
             }
         }
         (Some(group), None) => {
-            plan.risk(Effect::Deletion, format!("{group} is removed. ACLs that name it no longer count for its members"));
+            plan.risk(
+                Effect::Deletion,
+                format!("{group} is removed. ACLs that name it neither admit nor refuse its members any more"),
+            );
         }
         (None, Some(user)) if user.kind == Kind::User && !user.flag(key::DISABLED) => {
-            plan.step(Effect::Gain, format!("{user} can log on"));
+            let was_disabled = |former: Record| former.flag(key::DISABLED) && former.text(HOLDER) == user.text("sid");
+            if draft.former_namesake(user).is_some_and(was_disabled) {
+                plan.risk(Effect::Gain, format!("{user} was disabled before its removal, and can log on again"));
+            } else {
+                plan.step(Effect::Gain, format!("{user} can log on"));
+            }
         }
         (Some(before), Some(after)) => add_altered(plan, before, after),
         (None, _) => {}

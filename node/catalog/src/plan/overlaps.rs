@@ -31,6 +31,35 @@ pub(super) fn add_steps(plan: &mut Plan, draft: &Draft) {
             add_pair(plan, inner, outer, draft);
         }
     }
+    add_former_shares(plan, &shares, draft);
+}
+
+/// The steps for a share that gets a folder inside or around that of a former share.
+fn add_former_shares(plan: &mut Plan, shares: &[(PathBuf, Record)], draft: &Draft) {
+    let has_new_path = |share: &Record| {
+        Record::find(draft.base(), Kind::Share, &share.name).is_none_or(|before| before.text(key::PATH) != share.text(key::PATH))
+    };
+    let newcomers: Vec<&(PathBuf, Record)> = shares.iter().filter(|(_, share)| has_new_path(share)).collect();
+    if newcomers.is_empty() {
+        return;
+    }
+    for (left, former) in draft.former_shares().filter_map(|former| Some((folder_of(&former)?, former))) {
+        // A present share that has this folder has taken the former one's place.
+        if shares.iter().any(|(folder, share)| *folder == left || left.starts_with(folder) && !has_new_path(share)) {
+            continue;
+        }
+        for (folder, share) in newcomers.iter().filter(|(folder, _)| folder.starts_with(&left) || left.starts_with(folder)) {
+            let keys: BTreeSet<&str> = gaps(share, &former).into_iter().map(|(key, _)| key).collect();
+            if !keys.is_empty() {
+                let keys = Vec::from_iter(keys).join(", ");
+                plan.risk(Effect::Gain, format!("{share} shows files that {former} has served, and is less strict in: {keys}"));
+            }
+            if folder.starts_with(&left) {
+                let consequence = "the permissions of the folders above it no longer count";
+                plan.risk(Effect::Gain, format!("{share} lies inside the former folder of {former}, so {consequence}"));
+            }
+        }
+    }
 }
 
 fn add_pair(plan: &mut Plan, wider: &Record, stricter: &Record, draft: &Draft) {

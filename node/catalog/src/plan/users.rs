@@ -62,7 +62,8 @@ struct Sorter<'a, R> {
 
 impl<R: Records> Sorter<'_, R> {
     fn traits(&mut self, user: &Record) -> Traits {
-        let mut sids: BTreeSet<Sid> = id_sids(user).chain(user.parsed("sid")).filter(|sid| self.listed.contains(sid)).collect();
+        let mut sids: BTreeSet<Sid> =
+            id_sids(self.catalog, user).chain(user.parsed("sid")).filter(|sid| self.listed.contains(sid)).collect();
         for name in user.list("groups") {
             let of_group = self.groups.entry(name.clone()).or_insert_with(|| sids_of_group(self.catalog, name));
             sids.extend(of_group.iter().filter(|sid| self.listed.contains(sid)).cloned());

@@ -65,7 +65,7 @@ fn a_plan_names_who_gains_and_who_loses() {
 #[test]
 fn each_exposure_and_each_deletion_is_a_risk() {
     for (first, command, words) in [
-        ("share set data comment=x", "share set data permissions=windows", "private ones are open"),
+        ("share set data comment=x", "share set data permissions=windows", "no longer protect root"),
         ("share set data comment=x", "share set data anonymous=true", "clients without a user"),
         ("share set data comment=x", "share set data admins=bob", "user 'bob' acts as root"),
         ("share set data comment=x", "share set data force_user=bob", "another uid"),
@@ -95,7 +95,8 @@ fn each_exposure_and_each_deletion_is_a_risk() {
         ("share set data allow=alice", "share add part path=/srv/data/part permissions=unix", "shows files of share 'data'"),
         ("share add part path=/srv/data/part permissions=unix", "share set part deny=bob", "less strict in: deny"),
         ("share add homes path=/srv/homes/%U", "share add all path=/srv/homes", "a folder for each user"),
-        ("share remove data", "share add again path=/srv/data", "private ones are open"),
+        ("share remove data", "share add again path=/srv/data", "no longer protect root"),
+        ("share remove data", "share add part path=/srv/data/part permissions=unix", "the folders above it no longer count"),
         ("share set data recycle=14d", "share set data recycle=1m", "older than 1m"),
         ("share set data recycle=14d", "share set data recycle=", "no longer go to a recycle bin"),
         ("share set data snapshot_every=1h snapshot_keep=48", "share set data snapshot_keep=4", "newest 4"),

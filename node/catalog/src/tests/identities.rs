@@ -132,3 +132,17 @@ fn a_name_without_a_sid_restricts_everybody() {
         assert_eq!(table.level_of_uid(1001), level);
     }
 }
+
+#[test]
+fn the_return_of_a_user_who_was_disabled_and_removed_is_a_risk() {
+    let mut table = Table::after(&["user add kim sid=S-1-5-21-1-2-3-4", "user set kim disabled=true", "user remove kim"]);
+    let steps = table.plan("user add kim sid=S-1-5-21-1-2-3-4");
+    assert!(steps[0].starts_with("!gain: user 'kim' was disabled before its removal"), "{steps:?}");
+}
+
+#[test]
+fn a_primary_gid_makes_a_user_a_member_of_its_group() {
+    let mut table = Table::after(&[OFFICE, &["group add temps gid=7000", "user add kim uid=7001 gid=7000"]].concat());
+    let steps = table.plan("share set data deny=temps");
+    assert!(steps.iter().any(|step| step.contains("user 'kim' can no longer get in")), "{steps:?}");
+}
