@@ -73,6 +73,13 @@ impl Service {
         }
     }
 
+    /// True if the table is over its budget, and its records of changes have a part in that. They
+    /// end within minutes, so a further change waits and is not refused.
+    async fn lacks_room_for_changes(&self) -> Result<bool> {
+        let (used, budget) = self.shares.table_in_use();
+        Ok(used > budget && self.read_own_table(State::intent_bytes).await? > budget / 8)
+    }
+
     async fn ask_about_repeat(&self, command: RepeatCommand) -> std::result::Result<(), CallError> {
         self.table.begin_intent_command(&IntentCommand::Repeat(command))?.finish().await.map(drop)
     }
@@ -98,6 +105,9 @@ impl Caller<'_> {
         let intent = Arc::new(intent);
         self.waiter.note_key_sent();
         let mut line = ParkingBackoff::default();
+        while intent.key.is_some() && self.service.lacks_room_for_changes().await? {
+            line.wait(self).await?;
+        }
         let request = loop {
             let pending = self.service.table.begin_intent(Arc::clone(&intent))?;
             let request = pending.request();

@@ -16,6 +16,7 @@ mod metadata;
 mod names;
 mod new;
 mod nfs3;
+mod nlm;
 mod search;
 mod smb;
 mod special;
@@ -25,8 +26,8 @@ use std::sync::Arc;
 
 use identity::Token;
 use lease::{FileId, FileKey, OpenId};
+pub use storage::{Acl, AclTag, Stamp, Window};
 use storage::{FoundObject, Handle, Object};
-pub use storage::{Stamp, Window};
 use tenure_boxed::boxed;
 
 pub use self::attributes::{FileType, InodeAttributes, NewAttributes, NewTime};
@@ -46,7 +47,7 @@ use crate::error::{Error, Result};
 use crate::names::Entry;
 use crate::open::Open;
 use crate::recycle::{has_bins_in, may_be_parent_of_bins};
-pub use crate::security::Ace;
+pub use crate::security::{Ace, PosixAcls};
 use crate::service::Service;
 use crate::share::{Cost, Share};
 use crate::terms::{AccessMask, CreateOptions, FileError, Kind, Name, SmbPath};

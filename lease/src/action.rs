@@ -48,6 +48,7 @@ impl Action {
             Action::Intent(IntentCommand::Intend(intent)) => intent.rule_level(),
             Action::Intent(IntentCommand::Repeat(_)) => REQUEST_KEYS_SINCE,
             Action::Intent(_) => INTENTS_SINCE,
+            Action::Nfs(NfsCommand::Nlm { .. }) => crate::levels::NLM_RECORDS_SINCE,
             Action::Nfs(_) => DELEGATIONS_SINCE,
             Action::Early(EarlyCommand::BorrowForClient { .. }) | Action::Failover(_) => STRANDED_OPENS_SINCE,
             Action::Early(_) => FIRM_CUSTODY_SINCE,

@@ -35,6 +35,7 @@ mod limits;
 mod lock;
 mod nfs;
 mod nfs_lock;
+mod nlm;
 mod open;
 mod operate;
 mod oplock;

@@ -140,6 +140,16 @@ impl NewName {
 }
 
 impl Intent {
+    /// The record of a finished change. A repeat finds it by its key, and the paths would be most of
+    /// its memory.
+    pub(crate) fn without_paths(&self) -> Intent {
+        let mut kept = Intent { path: Arc::default(), ..self.clone() };
+        if let NameChange::Rename(name) | NameChange::Link(name) = &mut kept.change {
+            name.path = Arc::default();
+        }
+        kept
+    }
+
     /// A change of a file by a client without an open.
     pub fn new(file: FileKey, path: Arc<str>, folder: FileId, change: NameChange) -> Intent {
         Intent { file, is_folder: false, path, folder, through: None, change, asked_by: None, key: None, special: None }

@@ -115,3 +115,6 @@ pub(crate) const LINUX_OUTLASTS_RESETS_SINCE: u32 = 28;
 /// From this rule level on the table knows which process of Linux has a lock, and strands each open
 /// through which Linux has locked.
 pub(crate) const LOCKING_PROCESSES_SINCE: u32 = 28;
+/// From this rule level on the table keeps the waiting locks and the deny modes of NLM through a
+/// failover.
+pub const NLM_RECORDS_SINCE: u32 = 28;

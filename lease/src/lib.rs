@@ -20,6 +20,7 @@ pub mod mutation;
 mod nfs;
 #[doc(hidden)]
 pub mod nfs3;
+mod nlm;
 mod oplock;
 mod order;
 mod outcome;
@@ -59,8 +60,12 @@ pub use intent::{Alteration, Aspect, EarlierTry, PlannedSpecial, RepeatCommand, 
 pub use intent::{Intent, IntentCommand, NameChange, NewName, Settlement};
 #[doc(hidden)]
 pub use levels::{ACL_TRANSITIONS_SINCE, FIRM_CUSTODY_SINCE};
-pub use levels::{ALL_CHANGES_KEYED_SINCE, CATALOG_SINCE, INTENTS_SINCE, PROMISES_SINCE, RULE_LEVEL, SERVING_SINCE};
+pub use levels::{
+    ALL_CHANGES_KEYED_SINCE, CATALOG_SINCE, INTENTS_SINCE, NLM_RECORDS_SINCE, PROMISES_SINCE, RULE_LEVEL, SERVING_SINCE,
+};
 pub use nfs::{NfsCommand, NfsRequest};
+#[doc(hidden)]
+pub use nlm::{NlmKey, NlmRecord, NlmStep};
 pub use oplock::{OPLOCK_LEVEL_LEASE, OplockLevel};
 pub use order::Order;
 pub use outcome::{CreateAction, Durable, Grant, GrantV2, Limit, OpenedAs, Outcome, Rejection};
@@ -69,6 +74,8 @@ pub use range::{ByteRange, Lock, LockOwner, LockSequence, RangeLock, Unlock};
 pub use settings::{Settings, ShareSettings};
 #[doc(hidden)]
 pub use state::LostMaker;
+#[doc(hidden)]
+pub use state::NlmLocks;
 #[doc(hidden)]
 pub use state::left_writes::LeftWrites;
 #[doc(hidden)]

@@ -143,3 +143,10 @@ pub(crate) const LOST_OPENS_KEPT: Duration = Duration::from_secs(86_400);
 pub(crate) const RECLAIMS_AWAITED: Duration = Duration::from_secs(5);
 /// The most clients that get durable opens early under one custody. For others the log decides.
 pub(crate) const CLIENTS_PER_CUSTODY_MAX: usize = 16;
+
+/// Waiting locks and deny modes of all NLM clients.
+pub(crate) const NLM_RECORDS_MAX: usize = 65_536;
+/// Bytes of the call that such a record keeps. Real clients need under 500.
+pub(crate) const NLM_CALL_BYTES_MAX: usize = 2048;
+/// The locks that a process may have within the range for which it waits.
+pub(crate) const LOCKS_BEFORE_WAIT_MAX: usize = 64;

@@ -1,4 +1,4 @@
-//! The requests of an NFS server that came with rule level 18.
+//! The requests of an NFS server that came with rule level 18 and later.
 
 use std::fmt;
 
@@ -6,6 +6,7 @@ use prost::Message;
 
 use crate::command::{Delegation, NfsOwner};
 use crate::id::{CreateGuid, FileId, FileKey, NfsClient, NfsOwnerId, SessionId, VolumeId};
+use crate::nlm::{NlmKey, NlmStep};
 
 /// A request of an NFS client that changes a name. The client may repeat it at another server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,18 +60,22 @@ pub enum NfsCommand {
     },
     /// The client has the reply to this request, so it will not repeat it.
     Forget(NfsRequest),
+    /// Changes the record of a waiting lock or of a deny mode of NLM (rule level 28).
+    #[doc(hidden)]
+    Nlm { key: NlmKey, step: NlmStep },
 }
 
 /// The form of a command in the log. A field keeps its number and its meaning for ever.
 #[derive(Clone, PartialEq, Eq, Message)]
 struct Record {
     /// 1 delegate for reading, 2 delegate for writing, 3 pass locks, 4 made, 5 forget.
+    /// For NLM: 6 begin, 7 offer, 8 end, 9 undo.
     #[prost(uint32, tag = "1")]
     kind: u32,
     /// The session, the volume or the request's hash.
     #[prost(uint64, tag = "2")]
     number: u64,
-    /// The ids of 16 bytes, in the order of the command's fields.
+    /// The ids of 16 bytes, in the order of the command's fields. For NLM, the key and the call.
     #[prost(bytes = "vec", tag = "3")]
     ids: Vec<u8>,
     #[prost(string, optional, tag = "4")]
@@ -91,6 +96,15 @@ impl NfsCommand {
             }
             NfsCommand::Made { request, file } => record(4, request.hash, &[request.client.to_bytes(), file.to_bytes()]),
             NfsCommand::Forget(request) => record(5, request.hash, &[request.client.to_bytes()]),
+            NfsCommand::Nlm { key, step } => {
+                let (kind, call) = match step {
+                    NlmStep::Begin(call) => (6, &call[..]),
+                    NlmStep::Offer => (7, &[][..]),
+                    NlmStep::End => (8, &[][..]),
+                    NlmStep::Undo => (9, &[][..]),
+                };
+                Record { ids: [&key.to_bytes(), call].concat(), ..record(kind, 0, &[]) }
+            }
         }
         .encode_to_vec()
     }
@@ -113,6 +127,16 @@ impl NfsCommand {
             },
             (4, (&[client, file], [])) => NfsCommand::Made { request: request(client), file: FileId::from_bytes(file) },
             (5, (&[client], [])) => NfsCommand::Forget(request(client)),
+            (6..=9, _) => {
+                let (key, call) = ids.split_at_checked(NlmKey::BYTES)?;
+                let step = match kind {
+                    6 => NlmStep::Begin(call.into()),
+                    7 => NlmStep::Offer,
+                    8 => NlmStep::End,
+                    _ => NlmStep::Undo,
+                };
+                NfsCommand::Nlm { key: NlmKey::from_bytes(key)?, step }
+            }
             _ => return None,
         })
     }
@@ -127,6 +151,8 @@ impl fmt::Display for NfsCommand {
             NfsCommand::PassLocks { file, from, to } => write!(f, "pass the locks of {} on {file} to {to}", from.owner),
             NfsCommand::Made { request, file } => write!(f, "made {file} for request {:x} of {}", request.hash, request.client),
             NfsCommand::Forget(request) => write!(f, "forget request {:x} of {}", request.hash, request.client),
+            NfsCommand::Nlm { key, step: NlmStep::Begin(_) } => write!(f, "Begin {key}"),
+            NfsCommand::Nlm { key, step } => write!(f, "{step:?} {key}"),
         }
     }
 }

@@ -7,10 +7,12 @@ use std::net::{IpAddr, Ipv4Addr};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::command::NfsOwner;
-use crate::id::{ClientGuid, FileKey, NfsClient, NfsOwnerId, OpenId};
+use crate::id::{ClientGuid, CreateGuid, FileKey, NfsClient, NfsOwnerId, OpenId};
+use crate::nlm::NlmKey;
 
 const MACHINE_PREFIX: &[u8; 3] = b"nf3";
 const LOCK_HOST_PREFIX: &[u8; 3] = b"nlm";
+const DENY_MODE_PREFIX: &[u8; 4] = b"deny";
 
 fn address_bits(address: IpAddr) -> u128 {
     match address {
@@ -52,6 +54,31 @@ pub(crate) fn is_machine(client: ClientGuid) -> bool {
 /// Machines behind one address differ by their names, and clones of one image by their addresses.
 pub fn lock_host(address: IpAddr, name: &[u8]) -> NfsClient {
     client_id(*LOCK_HOST_PREFIX, address, &name.to_ascii_lowercase())
+}
+
+pub(crate) fn is_lock_host(client: NfsClient) -> bool {
+    client.to_bytes().starts_with(LOCK_HOST_PREFIX)
+}
+
+/// The lowest and the highest name of the opens that stand for deny modes on a file.
+pub fn deny_mode_names(file: &FileKey) -> (CreateGuid, CreateGuid) {
+    (deny_mode_name_with(file, 0), deny_mode_name_with(file, u64::MAX))
+}
+
+/// The name of the open that stands for a deny mode. The next node finds the open by it.
+pub fn deny_mode_name(key: NlmKey) -> CreateGuid {
+    deny_mode_name_with(&key.file(), xxh3_64(&key.to_bytes()))
+}
+
+fn deny_mode_name_with(file: &FileKey, number: u64) -> CreateGuid {
+    let mut name = u128::from(number).to_be_bytes();
+    name[..4].copy_from_slice(DENY_MODE_PREFIX);
+    name[4..8].copy_from_slice(&xxh3_64(&file.file.to_bytes()).to_be_bytes()[..4]);
+    CreateGuid::from_bytes(name)
+}
+
+pub(crate) fn is_deny_mode_name(name: CreateGuid) -> bool {
+    name.to_bytes().starts_with(DENY_MODE_PREFIX)
 }
 
 /// The address of a [`lock_host`] for people. Of an IPv6 address only the end is known.
@@ -102,10 +129,9 @@ impl LockId {
 
     /// None unless the owner is of NLM.
     pub fn of(file: &FileKey, owner: NfsOwner) -> Option<LockId> {
-        let client = owner.client.to_bytes();
-        let ids = [file.file.to_bytes(), client, owner.owner.to_bytes()];
+        let ids = [file.file.to_bytes(), owner.client.to_bytes(), owner.owner.to_bytes()];
         let hash = xxh3_64_with_seed(ids.as_flattened(), file.volume.get());
-        client.starts_with(LOCK_HOST_PREFIX).then_some(LockId(hash >> (u64::BITS - LockId::BITS)))
+        is_lock_host(owner.client).then_some(LockId(hash >> (u64::BITS - LockId::BITS)))
     }
 
     /// Reads the form that [`Display`](fmt::Display) writes.

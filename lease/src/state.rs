@@ -29,6 +29,7 @@ mod lost_opens;
 mod members;
 mod needs;
 mod nfs3;
+mod nlm;
 mod opens;
 mod others;
 mod owned;
@@ -87,6 +88,8 @@ pub(crate) use locks::{LockRecord, Locks, Replaced, Replays};
 pub(crate) use lost_names::hash_of_name;
 pub(crate) use lost_opens::LostOpens;
 pub(crate) use needs::Needs;
+pub use nfs3::NlmLocks;
+pub(crate) use nlm::NlmRecords;
 pub(crate) use opens::Opens;
 pub(crate) use owned::{Owned, Owners};
 pub(crate) use parked::{Parked, Waiting};
@@ -143,6 +146,7 @@ pub struct State {
     lent: Arc<BTreeMap<Folder, Custody>>,
     intents: Arc<BTreeMap<u64, Granted>>,
     fencing: Arc<FenceRecords>,
+    nlm: Arc<NlmRecords>,
     servers: BTreeMap<ServerId, Arc<Server>>,
     clients: Table<Client>,
     sessions: Table<Session>,
@@ -187,6 +191,7 @@ impl State {
             lent: Arc::default(),
             intents: Arc::default(),
             fencing: Arc::default(),
+            nlm: Arc::default(),
             servers: BTreeMap::new(),
             clients: Table::new(CLIENT_GROUPS),
             sessions: Table::new(CLIENT_GROUPS),
@@ -263,6 +268,7 @@ impl State {
             lent: Arc::clone(&self.lent),
             intents: Arc::clone(&self.intents),
             fencing: Arc::clone(&self.fencing),
+            nlm: Arc::clone(&self.nlm),
             servers: self.servers.clone(),
             clients: self.clients.clone(),
             sessions: self.sessions.clone(),

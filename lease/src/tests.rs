@@ -23,6 +23,7 @@ mod lists;
 mod lives;
 mod locks;
 mod macs;
+mod nlm;
 mod older_rules;
 mod opened_as;
 mod opens;

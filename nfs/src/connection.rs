@@ -38,6 +38,7 @@ pub(crate) struct Peer {
     pub(crate) client: SocketAddr,
     pub(crate) server: IpAddr,
     pub(crate) server_port: u16,
+    pub(crate) has_connection: bool,
     pub(crate) origin: Origin,
     pub(crate) memory: MemoryAccount,
     /// The address moves, so no request should wait for other clients any more.
@@ -53,7 +54,23 @@ impl Peer {
     fn new(client: SocketAddr, server: SocketAddr, write: Weak<Mutex<OwnedWriteHalf>>) -> Peer {
         let (origin, calls) = (Origin::new(Protocol::Nfs, client.ip()), Some(BTreeMap::new()).into());
         let (memory, (hurry, sessions)) = (MemoryAccount::new(Arc::clone(&origin.client)), Default::default());
-        Peer { client, server: server.ip(), server_port: server.port(), origin, memory, hurry, sessions, write, calls }
+        Peer {
+            client,
+            server: server.ip(),
+            server_port: server.port(),
+            has_connection: true,
+            origin,
+            memory,
+            hurry,
+            sessions,
+            write,
+            calls,
+        }
+    }
+
+    /// The ends of a datagram, or of a call that the node repeats for a client.
+    pub(crate) fn without_connection(client: SocketAddr, server: SocketAddr, leaving: CancellationToken) -> Peer {
+        Peer { has_connection: false, hurry: leaving, calls: None.into(), ..Peer::new(client, server, Weak::new()) }
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -134,7 +151,7 @@ async fn answer_all(
         }
         let call = Call::decode(&mut reader).ok_or(io::ErrorKind::InvalidData)?;
         let is_for_anybody = |call: &Call| match call.of_v3 {
-            Some(procedure) => procedure.is_for_anybody(),
+            Some(procedure) => procedure.is_open_to_stranger(life, peer.client),
             None => call.is_null && may_log_on,
         };
         if let (Ok(call), Some(_)) = (&call, refusal)

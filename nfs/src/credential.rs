@@ -10,7 +10,7 @@ use identity::auth::user_digest;
 use identity::unix::NOBODY;
 
 use crate::status::Result;
-use crate::xdr::Reader;
+use crate::xdr::{Reader, Writer};
 
 #[derive(Debug)]
 pub(crate) enum Credential {
@@ -66,6 +66,14 @@ impl Credential {
         // chown(2) takes the highest id for "no change", so a file of that user would stay root's.
         let valid = |id| if id == u32::MAX { NOBODY } else { id };
         Ok(Credential::Sys { uid: valid(uid), gids: [gid].into_iter().chain(reader.list(16, Reader::u32)?).map(valid).collect() })
+    }
+
+    /// Appends the claimed ids as an authsys_parms.
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        let gids = if let Credential::Sys { gids, .. } = self { &gids[..] } else { &[] };
+        let (primary, further) = gids.split_first().unwrap_or((&NOBODY, &[]));
+        out.u32(0).bytes(&[]).u32(self.claimed_uid()).u32(*primary).count(further.len());
+        further.iter().fold(out, |out, gid| out.u32(*gid));
     }
 
     pub(crate) fn proof(&self) -> Proof {

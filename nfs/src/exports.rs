@@ -7,6 +7,8 @@ use files::{Share, ShareSpec};
 use crate::life::Life;
 use crate::status::Status;
 
+const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
+
 impl Life {
     /// True if a share is exported to a client's address, and takes requests from its port.
     pub(crate) fn admits(&self, share: &ShareSpec, client: SocketAddr) -> bool {
@@ -26,6 +28,12 @@ impl Life {
         } else {
             Some("no share has its network in the key nfs")
         }
+    }
+
+    /// True if a client may give up its locks. A machine may do that even if no share admits it any
+    /// more, but its ordinary users may not.
+    pub(crate) fn takes_releases_from(&self, client: SocketAddr) -> bool {
+        client.port() < FIRST_UNPRIVILEGED_PORT || self.refusal_of(client).is_none()
     }
 
     /// True if a fence may have caused this error, so that the client should repeat its request.

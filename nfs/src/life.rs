@@ -11,6 +11,7 @@ use identity::domain::Domain;
 use identity::{Accounts, Token};
 use lease::{ByteRange, OpenId, Rejection, VolumeId};
 use parking_lot::Mutex;
+use pool::Pool;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -27,7 +28,7 @@ use crate::server::{Config, NodeSettings};
 use crate::session::{Session, SessionId};
 use crate::state::{OpenKey, Other, Part};
 use crate::status::{Result, Status};
-use crate::v3::{LockOrder, Machines};
+use crate::v3::{Followers, LockOrder, Machines};
 
 const CLIENTS_MAX: usize = 16_384;
 const CLIENTS_PER_ADDRESS_MAX: usize = 8192;
@@ -53,6 +54,8 @@ pub(crate) struct Life {
     /// The clients of NFS 3.
     pub(crate) machines: Machines,
     pub(crate) lock_order: LockOrder,
+    pub(crate) nlm_followers: Followers,
+    pub(crate) pool: Arc<Pool>,
     pub(crate) old_clients: OldClients,
     /// The keys of each share at the last change of the catalog.
     shares: Mutex<BTreeMap<u64, Arc<ShareSpec>>>,
@@ -61,13 +64,21 @@ pub(crate) struct Life {
 }
 
 impl Life {
-    pub(crate) fn new(service: Arc<Service>, config: Arc<Config>, of_node: NodeSettings, ended: CancellationToken) -> Arc<Life> {
+    pub(crate) fn new(
+        service: Arc<Service>,
+        config: Arc<Config>,
+        of_node: NodeSettings,
+        pool: Arc<Pool>,
+        ended: CancellationToken,
+    ) -> Arc<Life> {
         let (contexts, clients, sessions, verifiers, listings) = Default::default();
         let shares = shares_of(&service).into();
         let life = Arc::new(Life {
             namespace: Arc::new(Namespace::of(&service)).into(),
             machines: Machines::default(),
             lock_order: LockOrder::default(),
+            nlm_followers: Followers::default(),
+            pool,
             old_clients: OldClients::default(),
             service,
             config,

@@ -175,7 +175,7 @@ impl NfsServer {
 
     fn closed(of_node: NodeSettings, config: Config, service: watch::Receiver<Option<Arc<Service>>>, pool: Arc<Pool>) -> NfsServer {
         let (address, stop, (present, lives)) = (config.listen, CancellationToken::new(), watch::channel(None));
-        tokio::spawn(stop.clone().run_until_cancelled_owned(live(Arc::new(config), of_node, service, present)));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(live(Arc::new(config), of_node, Arc::clone(&pool), service, present)));
         let port = Port { address, is_open: false.into(), discovery: None.into(), lives, pool, stop };
         NfsServer { clients: Clients(Arc::new(port)) }
     }
@@ -189,6 +189,7 @@ impl NfsServer {
 async fn live(
     config: Arc<Config>,
     of_node: NodeSettings,
+    pool: Arc<Pool>,
     mut services: watch::Receiver<Option<Arc<Service>>>,
     present: watch::Sender<Option<Arc<Life>>>,
 ) {
@@ -197,7 +198,7 @@ async fn live(
         let life = services
             .borrow_and_update()
             .clone()
-            .map(|service| Life::new(service, Arc::clone(&config), of_node.clone(), ended.clone()));
+            .map(|service| Life::new(service, Arc::clone(&config), of_node.clone(), Arc::clone(&pool), ended.clone()));
         present.send_replace(life.clone());
         let _ends_connections = ended.drop_guard();
         tokio::select! {
@@ -207,6 +208,7 @@ async fn live(
             },
             Some(()) = futures::future::OptionFuture::from(life.as_ref().map(Life::expire_clients)) => {}
             Some(()) = futures::future::OptionFuture::from(life.as_ref().map(Life::watch_delegated_files)) => {}
+            Some(()) = futures::future::OptionFuture::from(life.as_ref().map(Life::follow_nlm_records)) => {}
         }
     }
 }

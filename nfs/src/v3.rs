@@ -3,10 +3,12 @@
 //! | program | module | state |
 //! | --- | --- | --- |
 //! | NFS | [`files`] | none that a client relies on: any node answers any request |
+//! | NFSACL | [`files`], [`acl`] | none |
 //! | MOUNT | [`mount`] | none |
-//! | NLM, NSM | [`locks`] | the locks are in the lease table, so a failover needs no reclaim |
+//! | NLM, NSM | [`locks`] | locks, waits and deny modes are in the lease table, so a failover needs no reclaim |
 //! | the port mapper | [`portmap`] | none |
 
+mod acl;
 mod attributes;
 mod callback;
 mod discovery;
@@ -15,6 +17,7 @@ mod locks;
 mod machine;
 mod mount;
 mod opens;
+mod own_writes;
 mod portmap;
 mod replies;
 mod rpcbind;
@@ -22,6 +25,7 @@ mod serving;
 #[cfg(test)]
 mod tests;
 
+use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -29,7 +33,7 @@ use ::files::budget::Memory;
 use xxhash_rust::xxh3::Xxh3;
 
 pub(crate) use self::discovery::Discovery;
-pub(crate) use self::locks::LockOrder;
+pub(crate) use self::locks::{Followers, LockOrder};
 pub(crate) use self::machine::Machines;
 pub(crate) use self::portmap::PORTMAP_PORT;
 use self::serving::Incoming;
@@ -51,11 +55,12 @@ pub(crate) enum Program {
     Mount = 100_005,
     Nlm = 100_021,
     Nsm = 100_024,
+    Acl = 100_227,
 }
 
 impl Program {
     pub(crate) fn with_number(number: u32) -> Option<Program> {
-        let all = [Program::Portmap, Program::Nfs, Program::Mount, Program::Nlm, Program::Nsm];
+        let all = [Program::Portmap, Program::Nfs, Program::Mount, Program::Nlm, Program::Nsm, Program::Acl];
         all.into_iter().find(|program| program.number() == number)
     }
 
@@ -67,7 +72,7 @@ impl Program {
         match self {
             Program::Portmap => 2..=4,
             Program::Nfs => 3..=4,
-            Program::Mount => 3..=3,
+            Program::Mount | Program::Acl => 3..=3,
             Program::Nlm => 4..=4,
             Program::Nsm => 1..=1,
         }
@@ -82,10 +87,15 @@ pub(crate) struct Procedure {
 }
 
 impl Procedure {
-    /// True if the call may come from any address and port. Programs such as `showmount` use no
-    /// privileged port, and MOUNT has an error of its own for a stranger.
-    pub(crate) fn is_for_anybody(self) -> bool {
-        self.number == 0 || matches!(self.program, Program::Portmap | Program::Mount | Program::Nsm)
+    /// True if the call may come from a client that no share admits. Programs such as `showmount` use
+    /// no privileged port, and MOUNT has an error of its own for a stranger.
+    pub(crate) fn is_open_to_stranger(self, life: &Life, client: SocketAddr) -> bool {
+        match self.program {
+            _ if self.number == 0 => true,
+            Program::Portmap | Program::Mount | Program::Nsm => true,
+            Program::Nlm => locks::is_release(self.number) && life.takes_releases_from(client),
+            Program::Nfs | Program::Acl => false,
+        }
     }
 }
 
@@ -134,6 +144,7 @@ impl Operation {
             (Program::Portmap, _) => Operation::Portmap(portmap::Query::decode(version, number, from)?),
             (Program::Mount, _) => Operation::Mount(mount::Query::decode(number, from)?),
             (Program::Nfs, _) => Operation::File(files::Request::decode(number, from)?),
+            (Program::Acl, _) => Operation::File(files::Request::decode_acl(number, from)?),
             (Program::Nlm, locks::FREE_ALL) => Operation::Reboot(locks::Reboot::decode_free_all(from)?),
             (Program::Nlm, _) => Operation::Lock(locks::Request::decode(number, from)?),
             (Program::Nsm, locks::SM_NOTIFY) => Operation::Reboot(locks::Reboot::decode_notify(from)?),
@@ -184,7 +195,7 @@ impl Request {
         hash.update(&body.rest()[..body.rest().len().min(HASHED_BYTES_MAX)]);
         let operation = Operation::decode(procedure, &mut body).map_err(|fault| fault.reply(xid, procedure.program))?;
         let turn =
-            if let Operation::Lock(request) = &operation { Some(life.lock_order.enter(client, request.svid())) } else { None };
+            if let Operation::Lock(request) = &operation { Some(life.lock_order.enter(client, request.process())) } else { None };
         Ok(Request { xid, credential, operation, hash: hash.digest(), turn })
     }
 
@@ -195,7 +206,7 @@ impl Request {
         let incoming = Incoming { life, peer, credential: Arc::new(credential), xid, hash };
         let results = match operation {
             Operation::Null => Vec::new(),
-            Operation::Portmap(query) => query.answer(incoming.life.config.listen, Some(incoming.peer.server)),
+            Operation::Portmap(query) => query.answer(incoming.life.config.listen, incoming.peer.server),
             Operation::Mount(query) => Box::pin(query.answer(&incoming)).await?,
             Operation::File(request) => return Box::pin(request.answer(&incoming)).await,
             Operation::Lock(request) => Box::pin(request.answer(&incoming, turn)).await?,

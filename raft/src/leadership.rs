@@ -29,11 +29,12 @@ pub(crate) struct Leadership {
 
 impl Leadership {
     fn from_metrics(metrics: &RaftServerMetrics<TypeConfig>) -> Leadership {
-        let leader = metrics.current_leader.and_then(|node| {
+        let leads = metrics.state == ServerState::Leader && metrics.vote.is_committed();
+        // openraft can name this node before it leads. The node would then call itself.
+        let leader = metrics.current_leader.filter(|node| leads || *node != metrics.id).and_then(|node| {
             let member = metrics.membership_config.membership().get_node(&node)?;
             Some((node, member.clone()))
         });
-        let leads = metrics.state == ServerState::Leader && metrics.vote.is_committed();
         let mine = leads.then(|| *metrics.vote.leader_id());
         Leadership { leader, mine }
     }

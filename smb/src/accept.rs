@@ -19,6 +19,9 @@ use crate::limits::Refusals;
 
 /// The pause after the host has failed to hand over a connection.
 const RETRY: Duration = Duration::from_millis(500);
+/// How long a connection waits for a server that is not ready. Windows tries only four times to
+/// reconnect its handles (MS-SMB2 3.2.7.1), and a dropped connection costs it a try at once.
+const LIFE_AWAITED: Duration = Duration::from_secs(5);
 
 /// The parts that all listeners of a server share.
 #[derive(Debug, Clone)]
@@ -36,7 +39,7 @@ pub(crate) struct Acceptor {
 }
 
 impl Acceptor {
-    /// Takes connections while there is a life to serve them in. It runs until it is dropped.
+    /// Takes connections. It runs until it is dropped.
     pub(crate) async fn run(self, listener: TcpListener) {
         loop {
             let (stream, peer) = match listener.accept().await {
@@ -57,21 +60,24 @@ impl Acceptor {
             };
             let Some(descriptors) = Descriptors::for_connection(self.pool.note_accepted(&stream), &peer) else { continue };
             let Ok(charged) = Client::at(peer.ip()).charge(Kept::Connection) else { continue };
-            // Without a life the connection is dropped, and the client tries another node.
-            if let Some(life) = self.life.borrow().clone() {
-                let (pool, closing) = (Arc::clone(&self.pool), self.closing.clone());
-                self.connections.spawn(async move {
-                    let service = Arc::clone(&life.service);
-                    let serve = |stream, leaving| async {
-                        let sender = dispatch::serve(stream, life, leaving).await;
-                        move || sender.shut_down()
-                    };
-                    if let Err(error) = pool.serve(stream, &service, closing, serve).await {
-                        tracing::debug!(%peer, %error, "a connection could not be served");
-                    }
-                    drop((admitted, descriptors, charged));
-                });
-            }
+            let (pool, closing, mut lives) = (Arc::clone(&self.pool), self.closing.clone(), self.life.clone());
+            self.connections.spawn(async move {
+                // The client of a connection that is dropped here tries another node.
+                let Some(Some(life)) = closing.run_until_cancelled(await_life(&mut lives)).await else { return };
+                let service = Arc::clone(&life.service);
+                let serve = |stream, leaving| async {
+                    let sender = dispatch::serve(stream, life, leaving).await;
+                    move || sender.shut_down()
+                };
+                if let Err(error) = pool.serve(stream, &service, closing, serve).await {
+                    tracing::debug!(%peer, %error, "a connection could not be served");
+                }
+                drop((admitted, descriptors, charged));
+            });
         }
     }
+}
+
+async fn await_life(lives: &mut watch::Receiver<Option<Arc<Life>>>) -> Option<Arc<Life>> {
+    tokio::time::timeout(LIFE_AWAITED, lives.wait_for(Option::is_some)).await.ok()?.ok()?.clone()
 }

@@ -23,6 +23,8 @@ from harness.host import PATIENCE
 OPEN, CREATE, OVERWRITE_IF = 1, 2, 5
 FOLDER = 0x1
 ALL, READ, LOOK = 0x1F01FF, 0x120089, 0x80
+# All but the rights to change the ACL and the owner, which no mode gives to other users.
+USE = 0x1301FF
 # NTSTATUS.
 OK, NO_MORE_FILES, END_OF_FILE, DENIED, NOT_FOUND, COLLISION = 0, 0x80000006, 0xC0000011, 0xC0000022, 0xC0000034, 0xC0000035
 PATH_NOT_FOUND, SHARING_VIOLATION, LOCK_CONFLICT, NOT_EMPTY, TOO_LONG = 0xC000003A, 0xC0000043, 0xC0000054, 0xC0000101, 0xC0000106
@@ -120,7 +122,9 @@ class Client:
             return False
         return True
 
-    def open(self, name: str, how: int = OPEN, options: int = 0, access: int = ALL, shared: int = 7) -> File:
+    def open(self, name: str, how: int = OPEN, options: int = 0, access: int | None = None, shared: int = 7) -> File:
+        if access is None:
+            access = ALL if how == CREATE else USE
         opened = Open(self.tree, name)
         opened.create(2, access, 0, shared, how, options)
         return File(opened)

@@ -124,6 +124,8 @@ def answer(link: Connection) -> None:
 
 def serve() -> None:
     """Each call has a connection and a thread, so one that waits holds up no other. All share the descriptors and the locks of this process."""
+    # Most checks use the guest's files as another user too. A check of modes sets its own umask.
+    os.umask(0)
     with Listener(("0.0.0.0", PORT), backlog=16) as listener:
         print("listening", flush=True)
         while True:

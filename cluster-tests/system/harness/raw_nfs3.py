@@ -13,6 +13,7 @@ PORTMAP, NFS, MOUNT, NLM, NSM = 100000, 100003, 100005, 100021, 100024
 GETATTR, SETATTR, LOOKUP, ACCESS, READLINK, READ, WRITE, CREATE, MKDIR, SYMLINK, MKNOD = range(1, 12)
 REMOVE, RMDIR, RENAME, LINK, READDIR, READDIRPLUS, FSSTAT, FSINFO, PATHCONF, COMMIT = range(12, 22)
 TEST, LOCK, CANCEL, UNLOCK, SM_NOTIFY = 1, 2, 3, 4, 6
+GRANTED, LOCK_MSG, LOCK_RES, SHARE, UNSHARE, FREE_ALL = 5, 7, 12, 20, 21, 23
 UNCHECKED, GUARDED, EXCLUSIVE, FIFO = 0, 1, 2, 7
 UNSTABLE, FILE_SYNC = 0, 2
 ATTRIBUTE_BYTES = 84
@@ -168,3 +169,9 @@ class Nfs3(Connection):
 
     def unlock(self, lock: Lock) -> None:
         self.lock_call(UNLOCK, lock.encoded())
+
+    def share(self, file: bytes, access: int, denied: int, procedure: int = SHARE) -> None:
+        self.lock_call(procedure, opaque("client") + opaque(file) + opaque("program") + words(denied, access, 0))
+
+    def unshare(self, file: bytes) -> None:
+        self.share(file, 0, 0, UNSHARE)

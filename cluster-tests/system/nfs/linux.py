@@ -375,7 +375,6 @@ def check_a_lock_outlives_its_node_and_not_its_client() -> None:
         host = cluster.export("moving")
         with booted() as linux, ThreadPoolExecutor() as threads:
             descriptor, stop = linux.call(os.open, linux.mount(f"{V4}:/moving") / "file", os.O_RDWR | os.O_CREAT), Path("/run/stop")
-            linux.call(os.fchmod, descriptor, 0o666)
             linux.call(guest_calls.lock, descriptor)
             with reading_versions(cluster, linux):
                 writing = threads.submit(linux.call, guest_calls.append_blocks, descriptor, stop, seconds=PATIENCE * OPTIONS.rounds)

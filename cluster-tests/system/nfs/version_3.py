@@ -33,6 +33,7 @@ from nfs.linux import OTHERS_READ, use_files
 UNCACHED = "vers=3,actimeo=0,lookupcache=none"
 POOL = f'addresses = ["{V4}/24 on eth0"]'
 GET, DUMP, CALLIT, TCP = 3, 4, 5, 6
+NO_SUCH_PROGRAM = 1
 # Each program leaves a tree that depends only on its input.
 PROGRAMS = """
 tar xf /run/tree.tar
@@ -74,6 +75,22 @@ def check_programs_work_as_on_the_server_of_linux() -> None:
         assert ours == control, f"{ours}\n\non the server of Linux:\n{control}"
 
 
+def check_linux_keeps_its_own_writes_and_sees_those_of_others() -> None:
+    def fetched() -> int:
+        own = linux.run("cat /proc/self/mountstats").split(f" {point} ")[1]
+        return int(own.split("bytes:")[1].split()[4])
+
+    with exporting() as cluster, booted() as linux:
+        cluster.export("data", "nfs3=true")
+        point = linux.mount("10.0.0.1:/data", "vers=3,nolock")
+        linux.run(f"for file in {point}/0 {point}/1 {point}/2 {point}/3 {point}/4 {point}/5; do head -c 8M /dev/zero >$file; cat $file >/dev/null; done")
+        # A slow machine can pause for so long that the node closes a file before its COMMIT.
+        assert fetched() <= 8 << 20, fetched()
+        with cluster.connect(2, "data").open("5") as file:
+            file.write(b"new")
+        equal(linux.run(f"head -c 3 {point}/5"), "new")
+
+
 def check_clients_find_the_server() -> None:
     def has_port(node: int) -> bool:
         return bool(run(*on(node), "ss", "-Hltun", "sport = :111"))
@@ -105,7 +122,7 @@ def check_clients_find_the_server() -> None:
         for call in short:
             assert len(ask(111, call) or b"") <= len(call), call
         equal((ask(111, call_of(PORTMAP, 2, GET, words(NFS, 3, TCP, 0))) or b"")[24:], words(2049))
-        equal(ask(2049, call_of(NFS, 3, 0, b"")), None)
+        equal((ask(2049, call_of(NFS, 3, 0, b"")) or b"")[20:], words(NO_SUCH_PROGRAM))
         assert ask(2049, call_of(NSM, 1, 0, b""))
 
     def the_node_registers_with_rpcbind() -> None:

@@ -4,7 +4,6 @@ It runs whole rounds until `--seconds` are over. With `--old`, the nodes start a
 the first round upgrades them.
 """
 
-import os
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
@@ -40,8 +39,6 @@ def mount(linux: Linux, share: str) -> dict[str, Path]:
 
 
 def start_programs(linux: Linux, calls: ThreadPoolExecutor, points: dict[str, Path]) -> Running:
-    # The programs on the SMB mounts act as another user, and write the same files.
-    linux.call(os.umask, 0)
     for counter in COUNTERS:
         linux.call((points["nfs"] / counter).write_bytes, bytes(programs.COUNTER_BYTES))
     for name, point in points.items():

@@ -96,7 +96,7 @@ def check_a_backup_is_not_the_share() -> None:
 
 def check_a_restored_share_has_its_ids_streams_and_lists() -> None:
     path = established()
-    with serving([path]) as nodes, nodes.client(1).open("f") as file:
+    with serving([path]) as nodes, nodes.client(1).open("f", access=ALL) as file:
         file.set_access_list(500)
         before = file.facts().id
     with serving([restored(path)] * 3) as nodes:

@@ -148,7 +148,7 @@ def case_a_move_leaves_no_file_out_of_reach(a: Client, b: Client, c: Client, d: 
 
 
 def case_access_lists_of_any_length(a: Client, b: Client, c: Client, d: str) -> None:
-    with a.open(d) as one, b.open(d) as two:
+    with a.open(d, access=ALL) as one, b.open(d) as two:
         for entries in (3, 120, 1500, 80):
             one.set_access_list(entries)
             equal(two.access_list(), entries)

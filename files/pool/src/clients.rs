@@ -7,11 +7,13 @@ use std::sync::Arc;
 
 use files::Service;
 use files::budget::OF_CONNECTION;
-use nix::sys::socket::{setsockopt, sockopt};
+use nix::ifaddrs::getifaddrs;
+use nix::sys::socket::{SockaddrStorage, setsockopt, sockopt};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::datagrams::socket_address;
 use super::{Pool, RESET_WITHIN};
 
 /// A client's connection to a pool address.
@@ -55,6 +57,26 @@ impl Pool {
 
     fn has_address(&self, ip: IpAddr) -> bool {
         self.addresses().iter().any(|address| address.ip == ip)
+    }
+
+    /// The token that is cancelled when an address leaves this node. None if it has left, or is
+    /// leaving. An address outside the pool never leaves.
+    pub fn departure_of(&self, ip: IpAddr) -> Option<CancellationToken> {
+        let holdings = self.holdings.borrow();
+        match holdings.held.get(&ip) {
+            Some((_, handover)) => Some(handover.leaving.clone()).filter(|leaving| !leaving.is_cancelled()),
+            None => (!(holdings.given_up.contains(&ip) && self.has_address(ip))).then(CancellationToken::new),
+        }
+    }
+
+    /// True if the clients of an address come to a server of this node that listens on `listen`.
+    pub fn is_reached_at(&self, ip: IpAddr, listen: IpAddr) -> bool {
+        if self.has_address(ip) {
+            return self.holdings.borrow().held.contains_key(&ip) && self.departure_of(ip).is_some();
+        }
+        let is_wanted = |address: SockaddrStorage| socket_address(&address).is_some_and(|address| address.ip() == ip);
+        let is_on_machine = || getifaddrs().is_ok_and(|mut all| all.any(|link| link.address.is_some_and(is_wanted)));
+        listen == ip || listen.is_unspecified() && is_on_machine()
     }
 
     /// Serves a connection until its address moves. One to another address is served until `closing`.

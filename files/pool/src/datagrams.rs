@@ -4,7 +4,7 @@
 //! and the client would ignore that.
 
 use std::io::{self, IoSlice, IoSliceMut};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::os::fd::AsRawFd;
 
 use nix::libc::{in_pktinfo, in6_pktinfo};
@@ -22,6 +22,16 @@ pub struct Sender {
     /// The address that the request claims to come from.
     pub address: SocketAddr,
     destination: Destination,
+}
+
+impl Sender {
+    /// The address of this machine to which the request was sent.
+    pub fn local(&self) -> IpAddr {
+        match self.destination {
+            Destination::V4(info) => info.ipi_spec_dst.s_addr.to_ne_bytes().into(),
+            Destination::V6(info) => info.ipi6_addr.s6_addr.into(),
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -81,7 +91,7 @@ fn destination_in(message: ControlMessageOwned) -> Option<Destination> {
     Some(Destination::V6(in6_pktinfo { ipi6_ifindex: 0, ..info }))
 }
 
-fn socket_address(address: &SockaddrStorage) -> Option<SocketAddr> {
+pub(super) fn socket_address(address: &SockaddrStorage) -> Option<SocketAddr> {
     let v4 = address.as_sockaddr_in().map(|address| SocketAddr::from(*address));
     v4.or_else(|| address.as_sockaddr_in6().map(|address| SocketAddr::from(*address)))
 }

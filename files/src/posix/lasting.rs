@@ -104,9 +104,10 @@ impl Inode {
         // A lock inside an existing lock splits that lock, so the table may gain two records.
         let file = self.key();
         let adds = move |state: &lease::State| wait || state.adds_nfs_locks(&file, owner, lock.range, Some(lock.exclusive));
-        let _room = caller.reserve_in_table(2 * LOCK_BYTES, adds.clone()).await?;
+        let name = self.handle()?.table_path();
+        let _room = caller.reserve_in_table(2 * LOCK_BYTES + name.len() as u64, adds.clone()).await?;
         let stat = self.run(caller, Cost::Short, |inode, _| Ok(inode.handle()?.stat()?)).await?;
-        let (name, allocation) = (self.handle()?.table_path(), stat.allocated.max(stat.size));
+        let allocation = stat.allocated.max(stat.size);
         let lock = NfsLock { file: self.key(), name, owner, lock, wait, reclaim: false, allocation };
         let underway = caller.reserve_in_file(Growth::locks(self.key(), 2), adds).await?;
         caller.answer_releasing_permit(caller.service.table.begin_nfs_lock(&lock), underway).await
@@ -140,7 +141,8 @@ impl Share {
 }
 
 impl Service {
-    pub(crate) async fn read_table<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Result<T> {
+    /// Reads the table with all entries that any node has answered.
+    pub async fn read_table<T: Send + 'static>(&self, read: impl FnOnce(&lease::State) -> T + Send + 'static) -> Result<T> {
         self.near.read_newest(read).await.ok_or(Error::Unavailable)
     }
 

@@ -1,5 +1,7 @@
 //! The ACL and the extended attributes of a file, which NFS clients share with SMB clients.
 
+use std::sync::Arc;
+
 use storage::Handle;
 use tenure_boxed::boxed;
 
@@ -7,7 +9,7 @@ use super::{FileType, Inode};
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::extended;
-use crate::security::Ace;
+use crate::security::{Ace, PosixAcls};
 use crate::share::Cost;
 use crate::terms::{AccessMask, CompletionFilter, FileError, FullEa, SecurityInformation};
 
@@ -42,6 +44,32 @@ impl Inode {
     pub async fn check_acl(&self, caller: &mut Caller<'_>, acl: &[Ace]) -> Result<()> {
         let ids = self.share.view.ids.as_ref().ok_or(FileError::Unsupported)?;
         caller.wait_for_storage(crate::security::Descriptor::default().with_nfs_acl(acl, ids)).await.map(drop)
+    }
+
+    /// Its POSIX ACLs. They take no more rights than its mode does.
+    #[boxed]
+    pub async fn posix_acls(&self, caller: &mut Caller<'_>) -> Result<PosixAcls> {
+        if self.handle().is_err() || self.version.is_some() {
+            return Ok(PosixAcls::default());
+        }
+        let (share, handle) = (Arc::clone(&self.share), Arc::clone(self.handle()?));
+        Ok(caller.run(&self.share, Cost::Short, move || share.posix_acls(&handle)).await?)
+    }
+
+    /// Replaces them. Only a file or folder with Unix permissions has any to replace.
+    #[boxed]
+    pub async fn set_posix_acls(&self, caller: &mut Caller<'_>, new: PosixAcls) -> Result<()> {
+        self.check_writable(&caller.token)?;
+        self.handle().map_err(|_| FileError::Unsupported)?;
+        self.require(caller, AccessMask::READ_ATTRIBUTES).await?;
+        let asked = new.clone();
+        if !self.run(caller, Cost::Short, move |inode, token| inode.share.check_posix_acls(token, inode.handle()?, &asked)).await? {
+            return Ok(());
+        }
+        caller.audit(&self.share, "permissions", || self.path_in_share(), None);
+        let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
+        let open = self.foreign(caller, AccessMask::WRITE_ATTRIBUTES)?;
+        open.change_permissions(caller, move |handle| share.set_posix_acls(&token, handle, new)).await
     }
 
     /// Its extended attributes. Their names lack the prefix `user.`, as under Samba.

@@ -4,12 +4,10 @@
 //! entry, and closes it when it is idle. No program has that open, so an SMB request waits for its
 //! end instead of failing.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lease::nfs3::LockId;
-use lease::{ByteRange, FileKey, Folder, NfsClient, NfsOwner, State};
+use lease::{FileKey, Folder, Rejection, State};
 use tenure_boxed::boxed;
 
 use super::{FileType, Inode, OpenRequest};
@@ -18,7 +16,7 @@ use crate::error::{Error, Result};
 use crate::open::Open;
 use crate::service::Service;
 use crate::share::Cost;
-use crate::terms::{AccessMask, FileError};
+use crate::terms::{AccessMask, FileError, ShareAccess};
 
 /// A node closes a transient open that no request has used for so long.
 pub const TRANSIENT_OPEN_IDLE: Duration = Duration::from_millis(500);
@@ -55,6 +53,16 @@ impl Inode {
     /// Opens the file for a caller that has passed [`require_data_access`](Self::require_data_access).
     #[boxed]
     pub async fn open_transient(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
+        let denies = !request.share_access.contains(ShareAccess::READ | ShareAccess::WRITE);
+        match self.open_whatever_mode(caller, request).await {
+            Err(Error::Rejected(Rejection::SharingViolation)) if denies && caller.await_transient_opens(&self.key()).await => {
+                self.open_whatever_mode(caller, request).await
+            }
+            opened => opened,
+        }
+    }
+
+    async fn open_whatever_mode(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
         match self.open(caller, request).await {
             Err(Error::File(FileError::AccessDenied)) => self.open_delegated(caller, request).await,
             opened => opened,
@@ -107,26 +115,8 @@ impl Caller<'_> {
 
 impl Service {
     /// Reads this node's copy of the table, which may lack the newest entries.
-    async fn read_own_table<T: Send + 'static>(&self, read: impl FnOnce(&State) -> T + Send + 'static) -> Result<T> {
+    pub async fn read_own_table<T: Send + 'static>(&self, read: impl FnOnce(&State) -> T + Send + 'static) -> Result<T> {
         let (_, found) = self.near.read(read).await.ok_or(Error::Unavailable)?;
         Ok(found)
-    }
-
-    /// The owners of one client that have locked any byte of a range.
-    #[boxed]
-    pub async fn lock_owners_in(&self, file: FileKey, client: NfsClient, range: ByteRange) -> Result<BTreeSet<NfsOwner>> {
-        self.read_table(move |state| state.nfs_owners_in(&file, client, range)).await
-    }
-
-    /// Frees NLM locks for an operator. Returns their file's path, or none if there are no such locks.
-    #[boxed]
-    pub async fn end_nlm_locks(&self, id: LockId) -> Result<Option<String>> {
-        let find = move |state: &State| {
-            let (file, owner) = state.nlm_locks(id)?;
-            Some((state.name_of(&file)?.to_string(), file, owner))
-        };
-        let Some((path, file, owner)) = self.read_table(find).await? else { return Ok(None) };
-        self.unlock_range(file, owner, ByteRange::new(0, u64::MAX)).await?;
-        Ok(Some(path))
     }
 }

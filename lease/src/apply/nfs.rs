@@ -56,6 +56,7 @@ impl Step<'_> {
                 return self.delegate(id, *session, (*beside, *name), *delegation);
             }
             NfsCommand::PassLocks { file, from, to } => return self.pass_locks(id, file, *from, *to),
+            NfsCommand::Nlm { key, step } => return self.carry_out_nlm(*key, step),
             NfsCommand::Made { request, file } => self.note_made(id, *request, *file),
             NfsCommand::Forget(request) => {
                 let ended = self.state.intents_of_request(*request).filter(|(_, granted)| granted.is_only_kept());

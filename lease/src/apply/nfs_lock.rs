@@ -7,7 +7,10 @@ use super::demand::{Demands, Taken, Taker};
 use super::free::Wanted;
 use crate::command::{NfsLock, NfsUnlock};
 use crate::id::{FileKey, NfsClient, RequestId};
+use crate::levels::NLM_RECORDS_SINCE;
 use crate::limits::{LockLimits, PARKED_PER_CLIENT_MAX};
+use crate::nfs3::is_lock_host;
+use crate::nlm::NlmKey;
 use crate::outcome::{Limit, Outcome, Rejection};
 use crate::range::{ByteRange, LockOwner};
 use crate::state::{Answer, File, Hold, Keyed, LockRecord, Locks, Own, Replaced, State, Waiting};
@@ -51,6 +54,11 @@ impl Step<'_> {
         }
         if record.is_some_and(|record| record.deletion_owed().is_some()) {
             return Err(Rejection::BeingDeleted);
+        }
+        // The client's CANCEL may have overtaken the request.
+        let needs_record = asked.wait && is_lock_host(owner.client) && self.state.rule_level() >= NLM_RECORDS_SINCE;
+        if needs_record && self.state.nlm_record(NlmKey::new(file, *owner, Some(*lock))).is_none() {
+            return Err(Rejection::Cancelled);
         }
         let parked = self.state.index().parked_of_nfs.get(&owner.client);
         if parked.is_some_and(|parked| parked.len() >= PARKED_PER_CLIENT_MAX) {
@@ -122,6 +130,7 @@ impl Step<'_> {
         Some(locked.map(|()| {
             let known = self.state.file(file).and_then(File::locks).map_or(0, Locks::allocation);
             self.state.edit_file(file).set_allocation(known.max(*allocation));
+            self.settle_nlm_waits(file, asked.owner, lock.range, wait.then_some(*lock));
             Outcome::Locked
         }))
     }
@@ -132,6 +141,7 @@ impl Step<'_> {
         check_range(*range)?;
         self.state.check_nfs_server(id.server, file, *owner)?;
         self.replace_locks(file, owner.client, LockOwner::Nfs(*owner), *range, None)?;
+        self.settle_nlm_waits(file, *owner, *range, None);
         Ok(Outcome::Unlocked)
     }
 
@@ -174,6 +184,7 @@ impl Step<'_> {
 
     /// A file is no more, and what NFS has locked of it, or waits to lock, neither: its key may come to mean another file.
     pub(super) fn forget_nfs_locks(&mut self, file: &FileKey) {
+        self.end_nlm_records(self.state.nlm_keys_on(file).collect());
         let Some(record) = self.state.file(file) else { return };
         let parked: Vec<RequestId> =
             record.parked().iter().filter(|parked| parked.nfs_client().is_some()).map(|parked| parked.request).collect();
@@ -210,6 +221,7 @@ impl Step<'_> {
 
     /// A client is gone: nothing of it waits, and what it has locked is free.
     pub(super) fn release_nfs_client(&mut self, client: NfsClient) -> Outcome {
+        self.end_nlm_records(self.state.nlm_records().keys().filter(|key| key.owner().client == client).copied().collect());
         let parked: Vec<RequestId> = self.state.index().parked_of_nfs.get(&client).into_iter().flatten().copied().collect();
         for request in parked {
             self.end_parked(request);

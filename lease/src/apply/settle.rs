@@ -6,7 +6,7 @@ use super::Step;
 use crate::custody::Folder;
 use crate::id::{FileId, FileKey, OpenId, RequestId, Sequence, ServerId};
 use crate::intent::{Intent, NameChange, NewName, Settlement};
-use crate::levels::UNFINISHED_FILES_SINCE;
+use crate::levels::{ALL_CHANGES_KEYED_SINCE, UNFINISHED_FILES_SINCE};
 use crate::limits::{CHANGE_KEPT, INTENT_AWAITED, LONG_TIMEOUT_MAX, path_bytes_max};
 use crate::state::{File, Granted, Keyed, Phase};
 
@@ -55,7 +55,9 @@ impl Step<'_> {
         let Some(Granted { intent, request, is_claimed, .. }) = self.state.set_intent(number, None) else { return };
         if done && intent.may_be_repeated() {
             let phase = Phase::Done(self.state.now().after(CHANGE_KEPT));
-            self.state.set_intent(number, Some(Granted { intent: Arc::clone(&intent), request, phase, is_claimed }));
+            let kept =
+                if self.state.rule_level() >= ALL_CHANGES_KEYED_SINCE { intent.without_paths() } else { Intent::clone(&intent) };
+            self.state.set_intent(number, Some(Granted { intent: kept.into(), request, phase, is_claimed }));
         }
         self.wake_behind_intent(number);
         if done && !intent.only_announces() && !intent.only_holds() {

@@ -19,6 +19,7 @@ pub(super) fn indexes_match_records(state: &State) -> Result<(), Violation> {
     }
     state.intent_records().for_each(|(number, granted)| index.add_intent(number, granted));
     state.fence_records().iter().for_each(|(key, record)| index.add_fence_record(*key, record));
+    index.nlm_bytes = state.nlm_records().values().map(crate::NlmRecord::bytes).sum();
     for (id, server) in state.server_records() {
         for (number, returning) in &server.returning {
             index.add_returning(id, *number, returning);
@@ -53,6 +54,7 @@ pub(super) fn digest_matches_records(state: &State) -> Result<(), Violation> {
     state.custodies().for_each(|(folder, custody)| digest.add(&RecordOf::Custody(folder, custody)));
     state.intent_records().for_each(|(number, granted)| digest.add(&RecordOf::Intent(number, granted)));
     state.fence_records().iter().for_each(|(key, record)| digest.add(&RecordOf::Fence(*key, record)));
+    state.nlm_records().iter().for_each(|(key, record)| digest.add(&RecordOf::Nlm(*key, record)));
     state.periods().for_each(|(period, until)| digest.add(&RecordOf::Period(period, until)));
     state.settings().shares.iter().for_each(|(id, share)| digest.add(&RecordOf::Share(*id, share)));
     let catalog = state.catalog().bucket_ids().flat_map(|id| state.catalog().bucket(id));

@@ -8,6 +8,7 @@ pub(super) mod free;
 pub(super) mod handle;
 pub(super) mod intent;
 pub(super) mod lock;
+pub(super) mod nlm;
 pub(super) mod parked;
 pub(super) mod settings;
 pub(super) mod stranded;
@@ -21,6 +22,7 @@ use crate::custody::Folder;
 use crate::effect::Route;
 use crate::id::{Epoch, FileKey, LeaseKey, NoticeNumber, OpenId, Sequence, ServerId, SessionId, ShareId};
 use crate::mutation::Mutation;
+use crate::nlm::{NlmKey, NlmRecord};
 use crate::promise::Subject;
 use crate::settings::{Settings, ShareSettings};
 use crate::state::{
@@ -40,6 +42,7 @@ pub(crate) enum RecordOf<'a> {
     Catalog(CatalogKey, u64, &'a [u8]),
     Intent(u64, &'a Granted),
     Fence((ServerId, FenceSlot), &'a FenceRecord),
+    Nlm(NlmKey, &'a NlmRecord),
     Period(Period, LogTime),
     Custody(Folder, &'a Custody),
     Server(ServerId, &'a Server),
@@ -66,7 +69,9 @@ impl<'a> RecordOf<'a> {
     /// Appends the key.
     pub(crate) fn write_key(&self, out: &mut Vec<u8>) {
         match self {
-            RecordOf::Meta(..) | RecordOf::Intent(..) | RecordOf::Fence(..) => super::Group::Meta.write_prefix(out),
+            RecordOf::Meta(..) | RecordOf::Intent(..) | RecordOf::Fence(..) | RecordOf::Nlm(..) => {
+                super::Group::Meta.write_prefix(out);
+            }
             RecordOf::Share(share, _) => key::write_share(*share, out),
             RecordOf::Catalog(key, ..) => key.bucket().group().write_prefix(out),
             RecordOf::Custody(folder, _) => super::Group::Custody(*folder).write_prefix(out),
@@ -99,6 +104,7 @@ impl<'a> RecordOf<'a> {
             RecordOf::Catalog(key, number, _) => Place::Catalog(*key, *number),
             RecordOf::Intent(number, _) => Place::Intent(*number),
             RecordOf::Fence((server, slot), _) => Place::Fence(*server, *slot),
+            RecordOf::Nlm(key, _) => Place::Nlm(*key),
             RecordOf::Answer(_, sequence, _) => Place::Answer(*sequence),
             RecordOf::Returning(_, number, _) => Place::Returning(*number),
             RecordOf::Promise(_, subject, _) => Place::Promise(*subject),
@@ -120,6 +126,7 @@ impl<'a> RecordOf<'a> {
             RecordOf::Catalog(_, _, part) => out.extend_from_slice(part),
             RecordOf::Intent(_, part) => write(&intent::encode(part), out),
             RecordOf::Fence(_, part) => write(&fencing::encode(part), out),
+            RecordOf::Nlm(_, part) => write(&nlm::encode(part), out),
             RecordOf::Custody(_, part) => write(&custody(part), out),
             RecordOf::Period(_, until) => write(&foreign::period(*until), out),
             RecordOf::Server(_, part) => write(&server(part), out),

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use crate::catalog::CatalogKey;
 use crate::custody::Folder;
 use crate::id::{ClientGuid, FileId, FileKey, LeaseKey, NoticeNumber, OpenId, Sequence, ServerId, SessionId, ShareId, VolumeId};
+use crate::nlm::NlmKey;
 use crate::promise::Subject;
 use crate::state::{FenceSlot, HoldId, Period};
 
 /// Records that are written and read together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Group {
-    /// Log time, counters, the settings that hold for all shares, the intents and the fences.
+    /// Log time, counters, the settings that hold for all shares, the intents, the fences and the records of NLM.
     Meta,
     /// A server and the answers it was given.
     Server(ServerId),
@@ -134,6 +135,8 @@ pub(super) enum Place {
     Intent(u64),
     /// A record about a server's fence, among those of [`Group::Meta`] (rule level 13).
     Fence(ServerId, FenceSlot),
+    /// A waiting lock or a deny mode of NLM, among the records of [`Group::Meta`] (rule level 28).
+    Nlm(NlmKey),
     /// An answer of a server.
     Answer(Sequence),
     /// Free use that a server has yet to give up.
@@ -181,6 +184,10 @@ impl Place {
                     FenceSlot::Mount(number) => write_number(FIRST, *number, out),
                     FenceSlot::Quarantined(number) => write_number(SECOND, *number, out),
                 }
+            }
+            Place::Nlm(key) => {
+                out.push(THIRD);
+                out.extend_from_slice(&key.to_bytes());
             }
             Place::Answer(sequence) => write_number(FIRST, sequence.get(), out),
             Place::Returning(number) => write_number(SECOND, number.get(), out),
@@ -285,6 +292,7 @@ impl Reader<'_> {
             (FIRST, Group::Share(_)) => Some(Place::Catalog(CatalogKey(u128::from_be_bytes(self.array()?)), self.number()?)),
             (FIRST, Group::Meta) => Some(Place::Intent(self.number()?)),
             (SECOND, Group::Meta) => Some(Place::Fence(ServerId::new(self.number()?), self.fence_slot()?)),
+            (THIRD, Group::Meta) => NlmKey::from_bytes(&self.array::<{ NlmKey::BYTES }>()?).map(Place::Nlm),
             (FIRST, Group::Server(_)) => Some(Place::Answer(Sequence::new(self.number()?))),
             (SECOND, Group::Server(_)) => Some(Place::Returning(NoticeNumber::new(self.number()?))),
             (THIRD, Group::Server(_)) => {

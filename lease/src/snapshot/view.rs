@@ -8,8 +8,8 @@ use crate::catalog::{BucketId, Catalog};
 use crate::custody::Folder;
 use crate::id::ServerId;
 use crate::settings::Settings;
-use crate::state::FenceRecords;
 use crate::state::{Client, Custody, File, Granted, Keyed, Meta, Period, Server, Session, Table};
+use crate::state::{FenceRecords, NlmRecords};
 use crate::time::LogTime;
 
 /// The primary records of a state as they were when the view was taken. Taking one takes microseconds, whatever the size of the
@@ -23,6 +23,7 @@ pub struct View {
     pub(crate) lent: Arc<BTreeMap<Folder, Custody>>,
     pub(crate) intents: Arc<BTreeMap<u64, Granted>>,
     pub(crate) fencing: Arc<FenceRecords>,
+    pub(crate) nlm: Arc<NlmRecords>,
     pub(crate) servers: BTreeMap<ServerId, Arc<Server>>,
     pub(crate) clients: Table<Client>,
     pub(crate) sessions: Table<Session>,
@@ -63,6 +64,7 @@ impl View {
                 visit(RecordOf::Meta(&self.meta, &self.settings));
                 self.intents.iter().for_each(|(number, granted)| visit(RecordOf::Intent(*number, granted)));
                 self.fencing.iter().for_each(|(key, record)| visit(RecordOf::Fence(*key, record)));
+                self.nlm.iter().for_each(|(key, record)| visit(RecordOf::Nlm(*key, record)));
             }
             Group::Share(id) => {
                 self.settings.shares.get(id).into_iter().for_each(|share| visit(RecordOf::Share(*id, share)));

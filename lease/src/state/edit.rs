@@ -32,7 +32,6 @@ impl FileEdit<'_> {
         self.digest.add(&RecordOf::Open(self.file.key(), &open));
         self.index.add_open(self.file.key(), &open);
         self.index.owners.add_open(open.client, self.file.name().len());
-        self.index.owners.replace_name_bytes(self.file.open_name_bytes(), self.file.name().len());
         self.file.add_open(open);
     }
 
@@ -43,7 +42,6 @@ impl FileEdit<'_> {
         self.digest.subtract(&RecordOf::Open(self.file.key(), &open));
         self.index.remove_open(self.file.key(), &open);
         self.index.owners.subtract_open(open.client, self.file.name().len());
-        self.index.owners.replace_name_bytes(self.file.name().len(), self.file.open_name_bytes());
         Some(open)
     }
 
@@ -184,9 +182,8 @@ impl FileEdit<'_> {
             self.index.owners.add_open(open.client, name.len());
             self.index.owners.subtract_open(open.client, self.file.name().len());
         }
-        let before = self.file.open_name_bytes();
+        self.index.owners.replace_name_bytes(self.file.name().len(), name.len());
         self.edit_head(|file| file.rename(Arc::clone(name)));
-        self.index.owners.replace_name_bytes(before, self.file.open_name_bytes());
     }
 
     /// Whether nothing is left of the file; then its own record goes too.
@@ -243,6 +240,7 @@ impl State {
         let (digest, index) = (&mut self.digest, &mut self.index);
         let file = self.files.entry(key, || {
             index.add_file(key);
+            index.owners.replace_name_bytes(0, name.len());
             let mut file = File::new(key.clone(), Arc::clone(name), directory);
             add_head(digest, &mut file);
             file
@@ -261,6 +259,7 @@ impl State {
 
     /// Forgets a file that nothing is left of.
     fn forget_file(&mut self, key: &FileKey) {
+        self.index.owners.replace_name_bytes(self.files.get(key).map_or(0, |file| file.name().len()), 0);
         self.files.remove(key);
         self.index.remove_file(key);
     }

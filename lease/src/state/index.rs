@@ -176,6 +176,10 @@ pub(crate) struct Index {
     pub(crate) intents_per_server: BTreeMap<ServerId, usize>,
     /// The numbers of the intents that are in doubt.
     pub(crate) doubts: BTreeSet<u64>,
+    /// The memory of all intents.
+    pub(crate) intent_bytes: u64,
+    /// The memory of all records of NLM.
+    pub(crate) nlm_bytes: u64,
 }
 
 /// Takes an item out of the set of an owner, and the set if it was the last.

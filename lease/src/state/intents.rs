@@ -210,6 +210,7 @@ impl Granted {
 
 impl Index {
     pub(crate) fn add_intent(&mut self, number: u64, granted: &Granted) {
+        self.intent_bytes += granted.intent.bytes();
         self.intents.extend(granted.roles().into_iter().map(|(hash, role)| (hash, role, number)));
         self.deadlines.extend(granted.deadline().map(|at| (at, Deadline::Intent(number))));
         if let Some(request) = granted.request {
@@ -220,6 +221,7 @@ impl Index {
     }
 
     fn remove_intent(&mut self, number: u64, granted: &Granted) {
+        self.intent_bytes -= granted.intent.bytes();
         for (hash, role) in granted.roles() {
             self.intents.remove(&(hash, role, number));
         }

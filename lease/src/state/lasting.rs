@@ -7,7 +7,7 @@ use super::delegation::delegated;
 use super::{File, HoldId, Keyed, Locks, OpenRecord, Own, Parked, State, Waiting};
 use crate::caching::Caching;
 use crate::command::{Access, Delegation, NfsOwner, Operation, Share};
-use crate::id::{ClientGuid, CreateGuid, FileKey, NfsClient, OpenId, ServerId, SessionId, ShareId};
+use crate::id::{ClientGuid, CreateGuid, FileKey, NfsClient, NfsOwnerId, OpenId, ServerId, SessionId, ShareId};
 use crate::levels::{LASTING_SINCE, MACS_SINCE};
 use crate::outcome::Rejection;
 use crate::range::{ByteRange, LockOwner, RangeLock};
@@ -39,6 +39,14 @@ pub struct LastingOpen {
 }
 
 impl File {
+    /// The first owner of a client from this one on that has a lock.
+    pub(super) fn nfs_owner_from(&self, client: NfsClient, first: NfsOwnerId) -> Option<NfsOwner> {
+        let LockOwner::Nfs(owner) = self.locks()?.owner_from(LockOwner::Nfs(NfsOwner { client, owner: first }))? else {
+            return None;
+        };
+        (owner.client == client).then_some(owner)
+    }
+
     pub(crate) fn is_lasting(&self, open: &OpenRecord) -> bool {
         open.nfs && self.handle(open.id).is_some_and(|handle| handle.features().lasting && handle.create_guid.is_some())
     }
@@ -118,8 +126,7 @@ impl State {
 
     /// A lock that would refuse this one, with its holder.
     pub fn lock_in_the_way(&self, file: &FileKey, owner: NfsOwner, asked: RangeLock) -> Option<(LockOwner, RangeLock)> {
-        let mut others = self.file(file)?.locks()?.overlapping(asked.range);
-        let found = others.find(|other| other.owner != LockOwner::Nfs(owner) && (asked.exclusive || other.lock.exclusive))?;
+        let found = self.file(file)?.locks()?.rivals_of(asked).find(|other| other.owner != LockOwner::Nfs(owner))?;
         Some((found.owner, found.lock))
     }
 
@@ -134,13 +141,9 @@ impl State {
         let hashes: BTreeSet<u64> = self.index().nfs_locks.get(&client).into_iter().flatten().map(|(hash, _)| *hash).collect();
         let mut owners = BTreeSet::new();
         for file in hashes.into_iter().flat_map(|hash| self.files().with_hash(hash)) {
-            for lock in file.locks().into_iter().flat_map(Locks::iter) {
-                if let LockOwner::Nfs(owner) = lock.owner
-                    && owner.client == client
-                {
-                    owners.insert((file.key().clone(), owner));
-                }
-            }
+            let of_client = |first: u128| file.nfs_owner_from(client, NfsOwnerId::from_u128(first));
+            let next = |last: &NfsOwner| of_client(u128::from_be_bytes(last.owner.to_bytes()).checked_add(1)?);
+            owners.extend(std::iter::successors(of_client(0), next).map(|owner| (file.key().clone(), owner)));
         }
         owners
     }
@@ -149,6 +152,6 @@ impl State {
     #[doc(hidden)]
     pub fn has_nfs_locks_in(&self, file: &FileKey, owner: NfsOwner, range: ByteRange) -> bool {
         let locks = self.file(file).and_then(File::locks);
-        locks.is_some_and(|locks: &Locks| locks.overlapping(range).any(|lock| lock.owner == LockOwner::Nfs(owner)))
+        locks.is_some_and(|locks: &Locks| locks.own_in(LockOwner::Nfs(owner), range).next().is_some())
     }
 }

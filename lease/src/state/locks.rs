@@ -1,5 +1,6 @@
 //! The byte-range locks of a file (MS-FSA 2.1.1.10, 2.1.4.10).
 
+mod places;
 mod posix;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,6 +9,7 @@ use crate::id::OpenId;
 use crate::limits::LOCK_SEQUENCE_BUCKETS;
 use crate::range::{ByteRange, LockOwner, LockSequence, RangeLock};
 
+use places::{Places, place_of};
 pub(crate) use posix::Replaced;
 
 /// A lock that is held.
@@ -58,17 +60,13 @@ impl Replays {
 pub(crate) struct Locks {
     /// By number.
     records: BTreeMap<u64, LockRecord>,
-    /// By the number of bits of its length, then by offset: a lock with so many bits that overlaps a range begins within so much of it, so
-    /// that few are looked at that do not.
-    places: BTreeSet<(u32, u64, u64)>,
+    places: Places,
+    /// Only these can be in the way of a shared lock, however many others share its bytes.
+    exclusive_places: Places,
     owners: BTreeMap<LockOwner, BTreeSet<(ByteRange, u64)>>,
     replays: BTreeMap<OpenId, Replays>,
     /// What is known of the file's allocation size, in bytes: at least this much of the file is there. Kept while there are locks.
     allocation: u64,
-}
-
-fn bits(length: u64) -> u32 {
-    u64::BITS - length.leading_zeros()
 }
 
 impl Locks {
@@ -118,12 +116,13 @@ impl Locks {
 
     /// Adds a lock; false if its number is taken.
     pub(crate) fn add(&mut self, lock: LockRecord) -> bool {
-        let LockRecord { number, owner, lock: RangeLock { range, exclusive: _ }, linux_process: _ } = lock;
+        let LockRecord { number, owner, lock: RangeLock { range, exclusive }, linux_process: _ } = lock;
         if self.records.contains_key(&number) {
             return false;
         }
         self.records.insert(number, lock);
-        self.places.insert((bits(range.length), range.offset, number));
+        self.places.0.insert(place_of(&lock));
+        self.exclusive_places.0.extend(exclusive.then(|| place_of(&lock)));
         self.owners.entry(owner).or_default().insert((range, number));
         true
     }
@@ -132,7 +131,8 @@ impl Locks {
     pub(crate) fn remove(&mut self, number: u64) -> Option<LockRecord> {
         let lock = self.records.remove(&number)?;
         let range = lock.lock.range;
-        self.places.remove(&(bits(range.length), range.offset, number));
+        self.places.0.remove(&place_of(&lock));
+        self.exclusive_places.0.remove(&place_of(&lock));
         if let Some(own) = self.owners.get_mut(&lock.owner) {
             own.remove(&(range, number));
             if own.is_empty() {
@@ -153,47 +153,32 @@ impl Locks {
         self.owners.get(&owner).into_iter().flatten().map(|(_, number)| *number)
     }
 
-    /// The numbers of bits that there are locks of.
-    fn sizes(&self) -> impl Iterator<Item = u32> {
-        let from = |size: u32| self.places.range((size, 0, 0)..).next().map(|(size, ..)| *size);
-        std::iter::successors(from(0), move |size| from(size + 1))
-    }
-
     /// The locks that overlap a range.
     pub(crate) fn overlapping(&self, range: ByteRange) -> impl Iterator<Item = &LockRecord> {
-        self.near(range).filter_map(|number| self.records.get(&number)).filter(move |lock| lock.lock.range.overlaps(range))
+        self.rivals_of(RangeLock { range, exclusive: true })
+    }
+
+    /// The locks that would be in the way of this one, if their owners were others.
+    pub(crate) fn rivals_of(&self, asked: RangeLock) -> impl Iterator<Item = &LockRecord> {
+        let places = if asked.exclusive { &self.places } else { &self.exclusive_places };
+        let near = places.near(asked.range).filter_map(|number| self.records.get(&number));
+        near.filter(move |lock| lock.lock.range.overlaps(asked.range))
+    }
+
+    /// The first owner from this one on that has a lock.
+    pub(crate) fn owner_from(&self, first: LockOwner) -> Option<LockOwner> {
+        self.owners.range(first..).next().map(|(owner, _)| *owner)
     }
 
     /// True if checking the `asked` ranges for conflicts would take more than `most` comparisons.
     pub(crate) fn exceeds_comparisons(&self, asked: &[RangeLock], most: usize) -> bool {
-        self.len() * asked.len() > most && asked.iter().flat_map(|lock| self.near(lock.range)).nth(most).is_some()
-    }
-
-    /// The numbers of the locks that may overlap a range.
-    fn near(&self, range: ByteRange) -> impl Iterator<Item = u64> {
-        // The last offset at which a lock could begin that overlaps the range.
-        let last = match range.length {
-            0 => range.offset.checked_sub(1),
-            length => Some(range.offset.saturating_add(length - 1)),
-        };
-        let sizes = last.map(|last| self.sizes().map(move |size| (size, last))).into_iter().flatten();
-        let near = sizes.flat_map(move |(size, last)| {
-            let longest = if size == u64::BITS { u64::MAX } else { (1 << size) - 1 };
-            let first = range.offset.saturating_sub(longest);
-            // Two places between bytes are never in each other's way: there is nowhere to look.
-            let somewhere = (first <= last).then(|| self.places.range((size, first, 0)..=(size, last, u64::MAX)));
-            somewhere.into_iter().flatten()
-        });
-        near.map(|(_, _, number)| *number)
+        self.len() * asked.len() > most && asked.iter().flat_map(|lock| self.places.near(lock.range)).nth(most).is_some()
     }
 
     /// Whether a lock can not be granted. An exclusive lock tolerates no other, not even its owner's; a shared one may also lie on
     /// exclusive ones of its owner (MS-FSA 2.1.4.10). To an owner of NFS its own are never in the way.
     pub(crate) fn refuse(&self, owner: LockOwner, asked: RangeLock) -> bool {
-        self.overlapping(asked.range).any(|other| match owner {
-            LockOwner::Open(_) => asked.exclusive || other.lock.exclusive && other.owner != owner,
-            LockOwner::Nfs(_) => other.owner != owner && (asked.exclusive || other.lock.exclusive),
-        })
+        self.rivals_of(asked).any(|other| other.owner != owner || asked.exclusive && matches!(owner, LockOwner::Open(_)))
     }
 
     /// Whether data can not be read or written. Nobody writes where a shared lock is, not even its owner; nothing at all is always
@@ -208,20 +193,13 @@ impl Locks {
         write: bool,
     ) -> bool {
         let binding = |other: &&LockRecord| !is_advisory(other.owner);
-        range.length > 0
-            && self.overlapping(range).filter(binding).any(|other| match (write, other.lock.exclusive) {
-                (_, true) => Some(other.owner) != owner,
-                (true, false) => true,
-                (false, false) => false,
-            })
+        let mut rivals = self.rivals_of(RangeLock { range, exclusive: write }).filter(binding);
+        range.length > 0 && rivals.any(|other| !other.lock.exclusive || Some(other.owner) != owner)
     }
 
     /// Whether a lock begins where the file has data, as far as is known.
     pub(crate) fn cover_data(&self) -> bool {
-        self.sizes().any(|size| {
-            let first = self.places.range((size, 0, 0)..).next();
-            first.is_some_and(|(_, offset, _)| *offset < self.allocation)
-        })
+        self.places.any_begins_before(self.allocation)
     }
 
     /// Whether the request with this sequence was carried out already.

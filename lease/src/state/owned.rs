@@ -24,7 +24,7 @@ pub(crate) struct Owned {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Owners {
     by_client: BTreeMap<ClientGuid, Owned>,
-    /// The sum of the path lengths of all open files. The opens of a file share one path.
+    /// The sum of the path lengths of all known files. The opens of a file share one path.
     name_bytes: usize,
 }
 
@@ -66,14 +66,14 @@ impl Owners {
         });
     }
 
-    /// Follows a change of [`File::open_name_bytes`].
+    /// Follows a change of a file's path. A file that is not known has none.
     pub(super) fn replace_name_bytes(&mut self, before: usize, after: usize) {
         self.name_bytes = self.name_bytes + after - before;
     }
 
     /// Counts what is on a file.
     pub(crate) fn count(&mut self, file: &File) {
-        self.name_bytes += file.open_name_bytes();
+        self.name_bytes += file.name().len();
         for open in file.opens() {
             self.add_open(open.client, file.name().len());
         }

@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use super::{Client, File, Owned, State};
 use crate::command::NfsOwner;
 use crate::id::{ClientGuid, FileKey, NfsClient, OpenId, ServerId};
+use crate::intent::Intent;
+use crate::nlm::NlmRecord;
 use crate::range::{ByteRange, LockOwner, LockSequence};
 
 /// The memory of an open with its file's record and its indexes, without its path.
@@ -14,7 +16,14 @@ pub const OPEN_BYTES: u64 = 1024;
 /// The memory of a byte-range lock.
 pub const LOCK_BYTES: u64 = 320;
 const LEASE_BYTES: u64 = 256;
+/// The memory of a session with its client.
 const SESSION_BYTES: u64 = 512;
+/// The memory of an intent with its indexes, without its paths.
+const INTENT_BYTES: u64 = 1024;
+/// The memory of a lent folder, without its path.
+const LENT_BYTES: u64 = 512;
+/// The memory of a remembered answer, of a promise, and of each other small record.
+const SMALL_RECORD_BYTES: u64 = 192;
 /// The memory of a parked request, which may hold a path of the maximum length.
 const PARKED_BYTES: u64 = 5 << 10;
 
@@ -26,20 +35,44 @@ impl Owned {
     }
 }
 
-impl File {
-    /// The length of the file's path, or 0 if the file has no open.
-    pub(super) fn open_name_bytes(&self) -> usize {
-        if self.opens().is_empty() { 0 } else { self.name().len() }
+impl Intent {
+    /// The memory that the table takes for it, also while it only remembers the change for a repeat.
+    #[doc(hidden)]
+    pub fn bytes(&self) -> u64 {
+        INTENT_BYTES + (self.path.len() + self.new_name().map_or(0, |name| name.path.len())) as u64
+    }
+}
+
+impl NlmRecord {
+    pub(crate) fn bytes(&self) -> u64 {
+        SMALL_RECORD_BYTES + (self.call.len() + size_of_val(&self.before[..])) as u64
     }
 }
 
 impl State {
-    /// The memory of all opens, leases, locks, parked requests and sessions.
+    /// The memory of all that the table keeps for clients and servers. The catalog and the settings
+    /// have limits of their own.
     #[doc(hidden)]
     pub fn bytes(&self) -> u64 {
-        let (counts, name_bytes) = (self.counts(), self.index().owners.name_bytes());
-        let all = Owned { opens: counts.opens, leases: counts.leases, locks: counts.locks, parked: counts.parked, name_bytes };
-        all.bytes() + counts.sessions as u64 * SESSION_BYTES
+        let (counts, index) = (self.counts(), self.index());
+        let name_bytes = index.owners.name_bytes();
+        let owned = Owned { opens: counts.opens, leases: counts.leases, locks: counts.locks, parked: counts.parked, name_bytes };
+        let of_servers =
+            self.servers.values().map(|server| 1 + server.answers.len() + server.returning.len() + server.promises.len());
+        let small = of_servers.sum::<usize>() + self.fencing.len() + self.periods.len() + index.deleting;
+        let lent = self.lent.values().map(|custody| LENT_BYTES + custody.firm.as_ref().map_or(0, |firm| firm.path.len() as u64));
+        owned.bytes()
+            + counts.sessions.max(counts.clients) as u64 * SESSION_BYTES
+            + small as u64 * SMALL_RECORD_BYTES
+            + lent.sum::<u64>()
+            + index.intent_bytes
+            + index.nlm_bytes
+    }
+
+    /// The part of that for changes of names and attributes.
+    #[doc(hidden)]
+    pub fn intent_bytes(&self) -> u64 {
+        self.index().intent_bytes
     }
 
     /// The memory of one client's opens, leases, locks and parked requests, through any server.

@@ -1,6 +1,6 @@
 //! What every table has to satisfy, however it came about.
 
-use lease::{ActionEntry, Effect, Group, Record, State};
+use lease::{ActionEntry, Effect, Group, Record, ShareId, State};
 
 /// Every record of the table.
 fn records(state: &State) -> Vec<Record> {
@@ -24,7 +24,19 @@ fn round_trip(state: &State) -> State {
     assert_eq!(restored.hash(), state.hash());
     assert_eq!(restored.next_deadline(), state.next_deadline());
     assert_eq!(restored.counts(), state.counts());
+    assert_eq!(restored.bytes(), state.bytes());
+    check_budget_covers(state, &before);
     restored
+}
+
+/// The table's budget counts at least the bytes of its snapshot. Otherwise clients could fill a
+/// node's memory with records that nothing counts.
+fn check_budget_covers(state: &State, records: &[Record]) {
+    let head = [Group::Meta.prefix(), vec![0]].concat();
+    let of_shares = Group::Share(ShareId::default()).prefix()[0];
+    let counted = records.iter().filter(|record| record.key != head && record.key[0] != of_shares);
+    let stored: usize = counted.map(|record| record.key.len() + record.value.len()).sum();
+    assert!(stored as u64 <= state.bytes(), "the snapshot has {stored} bytes, and the budget counts {}", state.bytes());
 }
 
 /// A table kept beside the state from the groups that it says were touched, as the checkpoint of a node is.

@@ -5,12 +5,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::time::timeout;
 
 use super::portmap::{self, Binding, PORTMAP_PORT, Transport};
 use super::{Procedure, Program};
-use crate::connection::LAST_FRAGMENT;
+use crate::connection::{LAST_FRAGMENT, Peer};
 use crate::onc::{AUTH_BYTES_MAX, AUTH_NONE};
 use crate::status::Status;
 use crate::xdr::{Reader, Writer, word};
@@ -19,6 +19,7 @@ use crate::xdr::{Reader, Writer, word};
 const ANSWERED_WITHIN: Duration = Duration::from_secs(3);
 /// A list of a host's programs is the longest reply.
 const REPLY_BYTES_MAX: usize = 256 << 10;
+const PORT_REPLY_BYTES_MAX: usize = 1024;
 
 impl From<Status> for io::Error {
     fn from(_: Status) -> io::Error {
@@ -76,21 +77,56 @@ async fn call(mut stream: TcpStream, procedure: Procedure, arguments: &[u8]) -> 
     }
 }
 
-/// The port of a client's lock manager. It changes whenever the client has unmounted all shares.
-async fn lock_manager_port(source: IpAddr, client: IpAddr) -> io::Result<u16> {
-    let mapper = connect(source, SocketAddr::new(client, PORTMAP_PORT)).await?;
-    let query = |version| Procedure { program: Program::Portmap, version, number: portmap::GET };
+async fn connect_datagrams(source: IpAddr, target: SocketAddr) -> io::Result<UdpSocket> {
+    let socket = UdpSocket::bind((source, 0)).await?;
+    socket.connect(target).await?;
+    Ok(socket)
+}
+
+async fn ask_port_mapper(
+    source: IpAddr,
+    client: IpAddr,
+    transport: Transport,
+    version: u32,
+    arguments: &[u8],
+) -> io::Result<Reader> {
+    let mapper = SocketAddr::new(client, PORTMAP_PORT);
+    let procedure = Procedure { program: Program::Portmap, version, number: portmap::GET };
+    if transport == Transport::Tcp {
+        return call(connect(source, mapper).await?, procedure, arguments).await;
+    }
+    let socket = connect_datagrams(source, mapper).await?;
+    socket.send(&record_of(procedure, arguments)[4..]).await?;
+    let mut reply = Vec::with_capacity(PORT_REPLY_BYTES_MAX);
+    socket.recv_buf(&mut reply).await?;
+    results_of(reply)
+}
+
+/// The address of a client's lock manager. Its port changes whenever the client has unmounted all shares.
+async fn lock_manager_at(source: IpAddr, client: IpAddr, transport: Transport) -> io::Result<SocketAddr> {
     let mut arguments = Vec::new();
     let port = if client.is_ipv4() {
-        arguments.u32(Program::Nlm.number()).u32(4).u32(Transport::Tcp as u32).u32(0);
-        u16::try_from(call(mapper, query(2), &arguments).await?.u32()?).ok()
+        arguments.u32(Program::Nlm.number()).u32(4).u32(transport as u32).u32(0);
+        u16::try_from(ask_port_mapper(source, client, transport, 2, &arguments).await?.u32()?).ok()
     } else {
-        let netid = Transport::Tcp.netid(true).into();
+        let netid = transport.netid(true).into();
         Binding { program: Program::Nlm.number(), version: 4, netid, address: "".into() }.encode(&mut arguments);
-        let address = call(mapper, query(3), &arguments).await?.bytes(REPLY_BYTES_MAX)?;
+        let address = ask_port_mapper(source, client, transport, 3, &arguments).await?.bytes(REPLY_BYTES_MAX)?;
         portmap::parse_universal_address(&address).map(|address| address.port())
     };
-    port.filter(|port| *port != 0).ok_or_else(|| io::Error::other("the client's port mapper knows no lock manager"))
+    let port = port.filter(|port| *port != 0).ok_or_else(|| io::Error::other("the client's port mapper knows no lock manager"))?;
+    Ok(SocketAddr::new(client, port))
+}
+
+/// Sends the results of an asynchronous request the way that the request came. So a forged
+/// datagram makes the node send only two small ones.
+pub(super) async fn send_results(peer: &Peer, number: u32, results: &[u8]) -> io::Result<()> {
+    if peer.has_connection {
+        return LockManager::connect(peer.server, peer.client.ip()).await?.call(number, results).await.map(drop);
+    }
+    let manager = timeout(ANSWERED_WITHIN, lock_manager_at(peer.server, peer.client.ip(), Transport::Udp)).await??;
+    let call = record_of(Procedure { program: Program::Nlm, version: 4, number }, results);
+    connect_datagrams(peer.server, manager).await?.send(&call[4..]).await.map(drop)
 }
 
 /// A connection to a client's lock manager, for one call.
@@ -100,7 +136,7 @@ pub(super) struct LockManager(TcpStream);
 impl LockManager {
     /// A client accepts calls only from the address that it has mounted, so `source` has to be that one.
     pub(super) async fn connect(source: IpAddr, client: IpAddr) -> io::Result<LockManager> {
-        let steps = async { connect(source, SocketAddr::new(client, lock_manager_port(source, client).await?)).await };
+        let steps = async { connect(source, lock_manager_at(source, client, Transport::Tcp).await?).await };
         timeout(ANSWERED_WITHIN, steps).await?.map(LockManager)
     }
 

@@ -1,5 +1,5 @@
-//! The further ports of NFS 3: port 111, by which clients find the server, and the UDP port on which
-//! they report a reboot.
+//! The further ports of NFS 3: port 111, by which clients find the server, and the UDP port for
+//! MOUNT, NLM and NSM.
 //!
 //! Anybody can forge the sender of a datagram. So the node answers none with more bytes than it has got.
 
@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use pool::datagrams::Datagrams;
+use pool::datagrams::{Datagrams, Sender};
 use tokio::net::TcpListener;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::portmap::PORTMAP_PORT;
-use super::{Operation, Program, rpcbind};
+use super::portmap::{OFFERS, PORTMAP_PORT, Transport};
+use super::{Program, Request, rpcbind};
+use crate::connection::Peer;
 use crate::life::Life;
 use crate::onc::{self, Call};
 use crate::xdr::Reader;
@@ -24,7 +25,9 @@ use crate::xdr::Reader;
 /// How often the node tries a port that is taken, and checks its registrations. A restart of
 /// rpcbind can lose them.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
-const DATAGRAM_BYTES_MAX: usize = 2048;
+const DATAGRAM_BYTES_MAX: usize = 4096;
+/// The datagrams of one port that the node answers at a time. Clients send the others again.
+const UNDER_WAY_MAX: usize = 256;
 /// The pause after the host has failed to hand over a datagram.
 const RETRY: Duration = Duration::from_millis(100);
 
@@ -83,13 +86,13 @@ impl Ports {
     }
 
     async fn keep_open<F: Future<Output = ()> + Send + 'static>(self: &Arc<Self>, accept: impl Fn(TcpListener) -> F) {
-        let mut has_nsm_port = false;
+        let mut has_udp_port = false;
         let mut has_portmap_port = false;
-        while !(has_nsm_port && has_portmap_port) {
+        while !(has_udp_port && has_portmap_port) {
             let mut problem = None;
-            if !has_nsm_port {
-                let opened = Datagrams::bind(self.listen).map(|socket| self.serve(socket, Program::Nsm));
-                has_nsm_port = opened.is_ok();
+            if !has_udp_port {
+                let opened = Datagrams::bind(self.listen).map(|socket| self.serve(socket, self.listen.port()));
+                has_udp_port = opened.is_ok();
                 problem =
                     opened.err().map(|error| format!("the node cannot open UDP port {} for NFS 3: {error}", self.listen.port()));
             }
@@ -111,7 +114,7 @@ impl Ports {
         }
         let address = SocketAddr::new(self.listen.ip(), PORTMAP_PORT);
         let listener = pool::listen(address)?;
-        self.serve(Datagrams::bind(address)?, Program::Portmap);
+        self.serve(Datagrams::bind(address)?, PORTMAP_PORT);
         self.spawn(accept(listener));
         tracing::info!(%address, "serving the port mapper for NFS 3");
         Ok(())
@@ -142,16 +145,17 @@ impl Ports {
         let consequence = |program: &Program| match program {
             Program::Nlm => "its lock manager gets the clients' locks: mount shares on this host only with NFS 4",
             Program::Nsm => "its rpc.statd gets the clients' reports of a reboot: stop rpc-statd.service",
-            Program::Portmap | Program::Nfs | Program::Mount => {
+            Program::Portmap | Program::Nfs | Program::Acl | Program::Mount => {
                 "its own NFS server gets the clients' mounts: stop nfs-server.service"
             }
         };
         taken.first().map(|program| format!("the host's rpcbind names another server for NFS 3, so {}", consequence(program)))
     }
 
-    /// Answers the calls of one program.
-    fn serve(self: &Arc<Self>, socket: Datagrams, program: Program) {
+    fn serve(self: &Arc<Self>, socket: Datagrams, port: u16) {
         let ports = Arc::clone(self);
+        let socket = Arc::new(socket);
+        let under_way = Arc::new(Semaphore::new(UNDER_WAY_MAX));
         self.spawn(async move {
             let mut buffer = [0; DATAGRAM_BYTES_MAX];
             loop {
@@ -164,32 +168,47 @@ impl Ports {
                     }
                 };
                 let Some(life) = ports.lives.borrow().clone() else { continue };
-                if let Some(reply) = answer(&life, program, sender.address, &buffer[..length]).await
-                    && let Err(error) = socket.answer(sender, &reply).await
-                {
-                    tracing::debug!(client = %sender.address, %error, "cannot answer a datagram for NFS 3");
-                }
+                let Ok(permit) = Arc::clone(&under_way).try_acquire_owned() else { continue };
+                let Some((peer, request)) = check(&life, sender, port, &buffer[..length]) else { continue };
+                let socket = Arc::clone(&socket);
+                tokio::spawn(async move {
+                    if let Some(reply) = answer(life, peer, request, length).await
+                        && let Err(error) = socket.answer(sender, &reply).await
+                    {
+                        tracing::debug!(client = %sender.address, %error, "cannot answer a datagram for NFS 3");
+                    }
+                    drop(permit);
+                });
             }
         });
     }
 }
 
-/// The reply to a datagram, if it gets one.
-async fn answer(life: &Life, program: Program, sender: SocketAddr, datagram: &[u8]) -> Option<Vec<u8>> {
+/// Decodes a datagram. The error is the whole reply. None if the datagram gets none.
+fn check(life: &Life, sender: Sender, port: u16, datagram: &[u8]) -> Option<(Peer, Result<Request, Vec<u8>>)> {
+    let client = SocketAddr::new(sender.address.ip().to_canonical(), sender.address.port());
+    let server = SocketAddr::new(sender.local().to_canonical(), port);
+    let peer = Peer::without_connection(client, server, life.pool.departure_of(server.ip())?);
     let mut from = Reader::new(Bytes::copy_from_slice(datagram));
-    let Call { xid, of_v3, .. } = Call::decode(&mut from)?.ok()?;
-    let procedure = of_v3.filter(|procedure| procedure.program == program)?;
-    let mut reply = onc::success(xid);
-    match Operation::decode(procedure, &mut from) {
-        Ok(Operation::Null) => {}
-        Ok(Operation::Portmap(query)) => reply.extend(query.answer(life.config.listen, None)),
-        Ok(Operation::Reboot(reboot)) => {
-            life.note_reboot(SocketAddr::new(sender.ip().to_canonical(), sender.port()), &reboot).await.ok()?;
-        }
-        Ok(Operation::Mount(_) | Operation::File(_) | Operation::Lock(_)) => return None,
-        Err(fault) => reply = fault.reply(xid, program),
-    }
+    let Call { xid, of_v3, auth, .. } = Call::decode(&mut from)?.ok()?;
+    let procedure = of_v3?;
+    let request = if procedure.program != Program::Portmap && !OFFERS.contains(&(procedure.program, Transport::Udp)) {
+        Err(onc::no_program(xid))
+    } else if !procedure.is_open_to_stranger(life, client) && life.refusal_of(client).is_some() {
+        Err(onc::refusal(xid))
+    } else {
+        Request::check(life, &peer, xid, procedure, auth, from)
+    };
+    Some((peer, request))
+}
+
+/// The reply to a datagram of this length, if it gets one.
+async fn answer(life: Arc<Life>, peer: Peer, request: Result<Request, Vec<u8>>, length: usize) -> Option<Vec<u8>> {
+    let mut reply = match request {
+        Ok(request) => Box::pin(request.answer(life, Arc::new(peer))).await?.0,
+        Err(reply) => reply,
+    };
     // A datagram has no record mark.
     let reply = reply.split_off(4);
-    (reply.len() <= datagram.len()).then_some(reply)
+    (reply.len() <= length).then_some(reply)
 }

@@ -1,5 +1,6 @@
 //! Carries out a procedure of NFS 3 (RFC 1813, 3.3). Each module below has one kind of them.
 
+mod acls;
 mod data;
 mod decode;
 mod listing;
@@ -70,6 +71,12 @@ impl Request {
         } else if let Some(hash) = replies.keep(call.hash, shared, &machine.budget, self.has_key()) {
             call.life.service.forget_request_later(hash);
         }
+        let (used, budget) = call.life.service.shares.table_in_use();
+        if self.has_key() && used > budget / 4 {
+            for hash in call.life.machines.replies.shed() {
+                call.life.service.forget_request_later(hash);
+            }
+        }
         reply
     }
 
@@ -103,7 +110,10 @@ impl Task for Request {
     }
 
     fn is_for_any_user(&self) -> bool {
-        matches!(self.action, Action::GetAttributes | Action::Access(_) | Action::Space | Action::Limits | Action::PathLimits)
+        matches!(
+            self.action,
+            Action::GetAttributes | Action::GetAcls(_) | Action::Access(_) | Action::Space | Action::Limits | Action::PathLimits
+        )
     }
 
     fn audited(&self, attempt: &Attempt<'_>) -> Audited {
@@ -122,6 +132,8 @@ impl Task for Request {
         match &self.action {
             Action::GetAttributes => Box::pin(reply.get_attributes(file)).await,
             Action::SetAttributes { settings, guard } => Box::pin(reply.set_attributes(file, *settings, *guard)).await,
+            Action::GetAcls(wanted) => Box::pin(reply.get_acls(file, *wanted)).await,
+            Action::SetAcls(acls) => Box::pin(reply.set_acls(file, acls)).await,
             Action::Lookup(name) => Box::pin(reply.look_up(file, name)).await,
             Action::Access(asked) => Box::pin(reply.access(file, *asked)).await,
             Action::ReadLink => Box::pin(reply.read_link(file)).await,
@@ -182,12 +194,16 @@ impl Reply<'_, '_, '_> {
     /// Appends a post_op_attr after a change. The change stands even if the attributes cannot be
     /// read, and the client's next GETATTR gets that error.
     async fn append_fresh_attributes(&mut self, inode: &Inode) {
+        let file = self.fresh_attributes(inode).await;
+        self.append_attributes(file.as_ref());
+    }
+
+    async fn fresh_attributes(&mut self, inode: &Inode) -> Option<InodeAttributes> {
         let mut inode = inode.clone();
         inode.forget_lookup();
         // The inode of a special file keeps the attributes from before the change.
         let is_special = matches!(inode.file_type(), FileType::Special(_));
-        let file = if is_special { None } else { self.attributes(&inode).await.ok() };
-        self.append_attributes(file.as_ref());
+        if is_special { None } else { self.attributes(&inode).await.ok() }
     }
 
     /// Appends a wcc_data. It has no attributes from before the change, because the client would

@@ -2,36 +2,35 @@
 //! NFS 4, and keeps them until their client unlocks them or reports a reboot.
 
 mod decode;
+mod deny_modes;
 mod order;
+mod records;
+mod releases;
 mod waits;
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
 
 use files::budget::{Charged, Kept};
 use files::{Audited, Caller};
 use lease::nfs3::{self, Process};
-use lease::{ByteRange, FileKey, LockOwner, NfsClient, NfsOwner, RangeLock};
+use lease::{ByteRange, LockOwner, NfsClient, NfsOwner, NlmKey, RangeLock};
 use parking_lot::Mutex;
 
 use self::decode::Action;
-pub(super) use self::decode::{FREE_ALL, SM_NOTIFY};
+pub(super) use self::decode::{FREE_ALL, SM_NOTIFY, is_release};
 pub(crate) use self::decode::{Reboot, Request};
 pub(crate) use self::order::LockOrder;
 pub(super) use self::order::Turn;
-use self::waits::{WaitKey, Waits};
-use super::callback::LockManager;
+pub(crate) use self::records::Followers;
+pub(super) use self::records::Following;
+use super::callback::send_results;
 use super::opens::Use;
 use super::serving::{Attempt, Incoming, Task};
 use crate::entries::regular;
 use crate::handle::FileHandle;
-use crate::life::Life;
 use crate::lock_wait::is_stand_in;
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
-
-/// The number of unlocks that the node sends to the log together.
-const UNLOCKED_AT_ONCE: usize = 128;
 
 /// An nlm4_stats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,7 +63,6 @@ impl From<Verdict> for Outcome {
 /// The state of one machine's locks at this node. A failover may lose all of it.
 #[derive(Debug, Default)]
 pub(super) struct Locks {
-    waits: Waits,
     /// The NSM state number of each host whose older locks the node has freed.
     nsm_states: Mutex<BTreeMap<NfsClient, (u32, Charged)>>,
 }
@@ -75,9 +73,16 @@ impl Request {
         if let Some(turn) = &turn {
             turn.wait().await;
         }
-        let outcome = match call.serve(self).await {
+        let done = match self.action {
+            Action::Unlock(lock) => self.unlock(call, lock.range).await.map(Outcome::from),
+            Action::Cancel(lock) => self.cancel(call, lock).await.map(Outcome::from),
+            Action::Unshare => self.unshare(call).await.map(Outcome::from),
+            Action::Test(_) | Action::Lock { .. } | Action::Share(_) => call.serve(self).await,
+        };
+        let outcome = match done {
             Ok(outcome) => outcome,
-            Err(Status::DELAY) if call.peer.hurry.is_cancelled() => return None,
+            // Linux and FreeBSD take a grace period for the success of a CANCEL.
+            Err(Status::DELAY | Status::BADSESSION) if call.peer.hurry.is_cancelled() || is_release(self.procedure) => return None,
             Err(Status::DELAY) => Verdict::GracePeriod.into(),
             Err(Status::STALE | Status::BADHANDLE) => Verdict::StaleHandle.into(),
             Err(Status::ROFS) => Verdict::ReadOnly.into(),
@@ -88,9 +93,8 @@ impl Request {
         let Some(procedure) = self.result_procedure else { return Some(results) };
         // A stranger must not make the node call anybody.
         let client = call.peer.client.ip();
-        let send = async { LockManager::connect(call.peer.server, client).await?.call(procedure, &results).await };
         if call.life.offers_nfs3_to(client)
-            && let Err(error) = send.await
+            && let Err(error) = send_results(&call.peer, procedure, &results).await
         {
             tracing::debug!(%client, %error, "cannot send the result of a lock request; the client will ask again");
         }
@@ -110,88 +114,72 @@ impl Request {
             let length = if offset.saturating_add(length) == u64::MAX { 0 } else { length.max(1) };
             out.flag(lock.exclusive).u32(svid).bytes(&[]).u64(offset).u64(length);
         }
-        if matches!(self.action, Action::Share { .. }) {
+        if matches!(self.action, Action::Share(_) | Action::Unshare) {
             // The sequence number, which no client uses.
             out.u32(0);
         }
         out
     }
 
-    fn wait_key(&self, attempt: &Attempt<'_>, lock: RangeLock) -> Result<WaitKey> {
-        let peer = &attempt.call.peer;
-        Ok(WaitKey {
-            file: attempt.key_of(self.file)?,
-            host: nfs3::lock_host(peer.client.ip(), &self.host),
-            process: Process::new(self.svid, &self.owner_handle, attempt.call.life.address_known_as(peer.server)),
-            offset: lock.range.offset,
-            length: lock.range.length,
-            exclusive: lock.exclusive,
-        })
+    fn host(&self, call: &Incoming) -> NfsClient {
+        nfs3::lock_host(call.peer.client.ip(), &self.host)
+    }
+
+    fn owner(&self, call: &Incoming) -> Process {
+        Process::new(self.svid, &self.owner_handle, call.life.address_known_as(call.peer.server))
     }
 
     async fn lock(
         &self,
         attempt: &mut Attempt<'_>,
         caller: &mut Caller<'_>,
-        key: WaitKey,
+        lock: RangeLock,
         nsm_state: u32,
         blocks: bool,
     ) -> Result<Verdict> {
         let inode = regular(attempt.inode(caller, self.file).await?)?;
         // The open checks the user's rights and the share modes. A lock would bind even an SMB
         // client that has the file alone.
-        let _open = match attempt.open_for(caller, &inode, if key.exclusive { Use::Writing } else { Use::Reading }).await {
-            // The table has no queue for that, so a client that waits has to ask again.
-            Err(Status::SHARE_DENIED) => return Ok(if blocks { Verdict::Blocked } else { Verdict::Denied }),
-            opened => opened?,
+        let open = match attempt.open_for(caller, &inode, if lock.exclusive { Use::Writing } else { Use::Reading }).await {
+            Err(Status::SHARE_DENIED) => None,
+            opened => Some(opened?),
         };
-        note_nsm_state(attempt, key.host, nsm_state).await?;
-        let owner = NfsOwner { client: key.host, owner: key.process.in_boot(nsm_state) };
+        let owner = NfsOwner { client: self.host(attempt.call), owner: self.owner(attempt.call).in_boot(nsm_state) };
+        let key = NlmKey::new(&inode.key(), owner, Some(lock));
+        note_nsm_state(attempt, owner.client, nsm_state).await?;
         // A node that the client has left could undo what the client has done since.
         Status::DELAY.when(attempt.machine.has_left.is_cancelled())?;
-        let waits = &attempt.machine.locks.waits;
-        match inode.lock(caller, owner, key.lock()).await.map_err(Status::from) {
-            Ok(()) => {
-                waits.cancel(&key).await;
-                waits.settle(&key);
-                Ok(Verdict::Granted)
+        if open.is_some() && !self.is_resumed {
+            match inode.lock(caller, owner, lock).await.map_err(Status::from) {
+                Err(Status::DENIED) => {}
+                locked => return locked.map(|()| Verdict::Granted),
             }
-            Err(Status::DENIED) if blocks => {
-                self.wait(attempt, caller, inode, key, owner);
-                Ok(Verdict::Blocked)
-            }
-            Err(Status::DENIED) => Ok(Verdict::Denied),
-            Err(status) => Err(status),
         }
+        if !blocks {
+            return Ok(Verdict::Denied);
+        }
+        // A client whose wait has no record gets the lock by asking again. The table has no queue
+        // behind a share mode, so the node resumes such a wait from its record.
+        let has_record = self.is_resumed || caller.begin_nlm_record(key, &self.recorded(attempt.call)).await?;
+        if has_record && open.is_some() {
+            self.wait(attempt, caller, inode, key, lock);
+        }
+        Ok(Verdict::Blocked)
     }
 
-    async fn test(&self, attempt: &mut Attempt<'_>, caller: &mut Caller<'_>, key: WaitKey) -> Result<Outcome> {
+    async fn test(&self, attempt: &mut Attempt<'_>, caller: &mut Caller<'_>, lock: RangeLock) -> Result<Outcome> {
         let inode = regular(attempt.inode(caller, self.file).await?)?;
         inode.require_data_access(caller, false).await?;
         inode.recall_cached_locks(caller).await?;
-        let own = owners_of(caller, &key).await?.pop();
-        let owner = own.unwrap_or(NfsOwner { client: key.host, owner: key.process.in_boot(0) });
-        let in_the_way = caller.service.lock_in_the_way(key.file.clone(), owner, key.lock()).await?;
+        let host = self.host(attempt.call);
+        let process = self.owner(attempt.call);
+        let own = caller.service.nlm_owners_in(inode.key(), host, process, lock.range).await?.pop();
+        let owner = own.unwrap_or(NfsOwner { client: host, owner: process.in_boot(0) });
+        let in_the_way = caller.service.lock_in_the_way(inode.key(), owner, lock).await?;
         // No program has a reserved lock yet, and perhaps none will claim it.
         Status::DELAY.when(matches!(in_the_way, Some((LockOwner::Nfs(holder), _)) if is_stand_in(holder)))?;
         Ok(Outcome { verdict: if in_the_way.is_some() { Verdict::Denied } else { Verdict::Granted }, in_the_way })
     }
-}
-
-/// The owners under which a process has locked any of these bytes. Only LOCK names the NSM state, which
-/// is a part of the owner.
-async fn owners_of(caller: &Caller<'_>, key: &WaitKey) -> Result<Vec<NfsOwner>> {
-    let owners = caller.service.lock_owners_in(key.file.clone(), key.host, key.lock().range).await?;
-    Ok(owners.into_iter().filter(|owner| Process::of(owner.owner).0 == key.process).collect())
-}
-
-async fn unlock(attempt: &Attempt<'_>, caller: &mut Caller<'_>, key: &WaitKey) -> Result<Verdict> {
-    attempt.machine.locks.waits.settle(key);
-    for owner in owners_of(caller, key).await? {
-        Status::DELAY.when(attempt.machine.has_left.is_cancelled())?;
-        caller.unlock_range(key.file.clone(), owner, key.lock().range).await?;
-    }
-    Ok(Verdict::Granted)
 }
 
 /// Frees a host's locks from before its reboot, in case its notice of the reboot was lost.
@@ -215,12 +203,8 @@ impl Task for Request {
         self.file.share().ok_or(Status::BADHANDLE)
     }
 
-    fn is_for_any_user(&self) -> bool {
-        matches!(self.action, Action::Unlock(_) | Action::Cancel(_))
-    }
-
-    fn only_releases(&self) -> bool {
-        self.is_for_any_user()
+    fn is_asked_again(&self) -> bool {
+        true
     }
 
     fn audited(&self, attempt: &Attempt<'_>) -> Audited {
@@ -229,27 +213,14 @@ impl Task for Request {
 
     async fn run(&self, attempt: &mut Attempt<'_>, caller: &mut Caller<'_>) -> Result<Outcome> {
         let verdict = match self.action {
-            // NFS 3 has no open that could keep a deny mode.
-            Action::Share { denies } => {
-                if denies {
-                    Verdict::NoLocks
-                } else {
-                    Verdict::Granted
-                }
-            }
             // Nothing changes in a `.snapshot`, so no lock there can be in another's way.
             Action::Lock { lock, .. } if lock.exclusive && is_version(self.file) => Verdict::ReadOnly,
             _ if is_version(self.file) => Verdict::Granted,
-            Action::Test(lock) => return Box::pin(self.test(attempt, caller, self.wait_key(attempt, lock)?)).await,
-            Action::Lock { lock, blocks, nsm_state } => {
-                Box::pin(self.lock(attempt, caller, self.wait_key(attempt, lock)?, nsm_state, blocks)).await?
-            }
-            Action::Unlock(lock) => unlock(attempt, caller, &self.wait_key(attempt, lock)?).await?,
-            Action::Cancel(lock) => {
-                // After a refusal the client unlocks, because the lock may have been granted.
-                let is_cancelled = attempt.machine.locks.waits.cancel(&self.wait_key(attempt, lock)?).await;
-                if is_cancelled { Verdict::Granted } else { Verdict::Denied }
-            }
+            Action::Test(lock) => return Box::pin(self.test(attempt, caller, lock)).await,
+            Action::Lock { lock, blocks, nsm_state } => Box::pin(self.lock(attempt, caller, lock, nsm_state, blocks)).await?,
+            Action::Share(mode) => Box::pin(self.deny(attempt, caller, mode)).await?,
+            // A release needs no share, so it does not come here.
+            Action::Unlock(_) | Action::Cancel(_) | Action::Unshare => Verdict::Failed,
         };
         Ok(verdict.into())
     }
@@ -257,39 +228,4 @@ impl Task for Request {
 
 fn is_version(file: FileHandle) -> bool {
     matches!(file, FileHandle::Version { .. })
-}
-
-impl Life {
-    /// Frees the locks of a client that has restarted. Any node can do that.
-    ///
-    /// The notice needs a port that the client's requests may use. Otherwise any user of a machine
-    /// could free the locks of all others.
-    pub(super) async fn note_reboot(&self, client: SocketAddr, reboot: &Reboot) -> Result<()> {
-        if let Some(why) = self.refusal_of(client) {
-            tracing::debug!(%client, "ignoring the notice of a restart: {why}");
-            return Ok(());
-        }
-        self.free_locks(client.ip(), nfs3::lock_host(client.ip(), &reboot.host), reboot.nsm_state).await
-    }
-
-    /// Frees the locks that a host has taken before it got this NSM state, or else all. A late
-    /// notice therefore spares newer locks.
-    async fn free_locks(&self, client: IpAddr, host: NfsClient, nsm_state: Option<u32>) -> Result<()> {
-        let is_outdated =
-            |owner: &NfsOwner| owner.client == host && nsm_state.is_none_or(|nsm_state| Process::of(owner.owner).1 < nsm_state);
-        for machine in self.machines.all().iter().filter(|machine| machine.address == client) {
-            machine.locks.waits.cancel_all(is_outdated).await;
-        }
-        let owners = self.service.lock_owners(host).await?;
-        let outdated: Vec<(FileKey, NfsOwner)> = owners.into_iter().filter(|(_, owner)| is_outdated(owner)).collect();
-        if !outdated.is_empty() {
-            tracing::info!(%client, "an NFS 3 client has restarted, so its locks are freed");
-        }
-        for batch in outdated.chunks(UNLOCKED_AT_ONCE) {
-            let unlock =
-                |(file, owner): &(FileKey, NfsOwner)| self.service.unlock_range(file.clone(), *owner, ByteRange::new(0, u64::MAX));
-            futures::future::try_join_all(batch.iter().map(unlock)).await?;
-        }
-        Ok(())
-    }
 }

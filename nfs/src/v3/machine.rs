@@ -19,6 +19,7 @@ use tokio_util::task::TaskTracker;
 use super::locks::Locks;
 use super::opens::Opens;
 use super::replies::RepliesByClient;
+use crate::connection::Peer;
 use crate::life::Life;
 use crate::status::{Result, Status};
 
@@ -105,6 +106,11 @@ impl Machines {
         self.by_addresses.lock().values().cloned().collect()
     }
 
+    /// The session of a request's machine, if it has one at this node.
+    pub(super) fn session_at(&self, peer: &Peer) -> Option<SessionId> {
+        self.by_addresses.lock().get(&[peer.client.ip(), peer.server])?.session()
+    }
+
     pub(crate) fn with_connection(&self, connection: ConnectionId) -> Option<Arc<Machine>> {
         self.all().into_iter().find(|machine| machine.in_table.get().is_some_and(|(_, own)| *own == connection))
     }
@@ -171,7 +177,8 @@ impl Life {
         }
     }
 
-    /// Lets the silent machines go.
+    /// Lets the silent machines go, and those of an address that has left. A machine without a
+    /// connection has no other end.
     pub(crate) fn sweep_machines(self: &Arc<Self>) {
         self.machines.replies.sweep();
         let is_silent = |machine: &Arc<Machine>| {
@@ -180,7 +187,7 @@ impl Life {
         };
         let mut silent = Vec::new();
         self.machines.by_addresses.lock().retain(|_, machine| {
-            let goes = is_silent(machine);
+            let goes = is_silent(machine) || self.pool.departure_of(machine.server).is_none();
             silent.extend(goes.then(|| Arc::clone(machine)));
             !goes
         });

@@ -1,5 +1,7 @@
 //! The transient opens through which a machine reads and writes. With one, steady reads and writes
 //! wait for no log entry, and a descriptor remains that reports a late error of a write.
+//!
+//! The open of a deny mode serves in the same way, but stays while it is idle.
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -10,14 +12,16 @@ use std::time::{Duration, Instant};
 use files::posix::{Inode, OpenRequest, TRANSIENT_OPEN_IDLE};
 use files::{AccessMask, Caller, Error, Open, PosixOpen, Share, ShareAccess, SilentWaiter};
 use identity::Token;
-use lease::nfs3::LockId;
-use lease::{CreateGuid, FileKey, OpenId, Rejection};
+use lease::nfs3::{LockId, deny_mode_names};
+use lease::{CreateGuid, FileKey, NlmKey, OpenId, Rejection};
 use parking_lot::Mutex;
 use rpc::proto::v1 as pb;
 use tokio::sync::OnceCell;
 use tokio_util::sync::CancellationToken;
 
+use super::locks::Following;
 use super::machine::Machine;
+use super::own_writes::OwnWrites;
 use super::serving::Attempt;
 use crate::credential::Credential;
 use crate::entries::stale;
@@ -55,12 +59,15 @@ pub(super) struct Opens(Mutex<BTreeMap<FileKey, Vec<Arc<TransientOpen>>>>);
 #[derive(Debug)]
 struct TransientOpen {
     share: u64,
-    purpose: Use,
+    rights: AccessMask,
+    /// Set for the open of a deny mode. It serves all users, since it could deny them another open.
+    deny_mode: Option<NlmKey>,
     /// Each user has an open of its own, because the audit log has one line for an open's writes.
     user: Arc<Credential>,
     open: OnceCell<Arc<Open>>,
     last_use: Mutex<Instant>,
     has_unsynced_writes: AtomicBool,
+    own_writes: Mutex<OwnWrites>,
     /// Held during a sync and the change of the verifier after its failure. Only one of two syncs
     /// would get the error, and a COMMIT could then return the old verifier.
     syncing: tokio::sync::Mutex<()>,
@@ -95,6 +102,10 @@ impl InUse {
         self.transient.has_unsynced_writes.store(true, Ordering::SeqCst);
     }
 
+    pub(super) fn own_writes(&self) -> &Mutex<OwnWrites> {
+        &self.transient.own_writes
+    }
+
     /// Retires the open after an error that it would repeat.
     pub(super) fn checked<T>(&self, result: files::Result<T>) -> Result<T> {
         let result = result.map_err(stale);
@@ -118,6 +129,10 @@ impl TransientOpen {
         !self.retired.is_cancelled() && self.open.get().is_none_or(|open| open.share.is_current())
     }
 
+    fn writes(&self) -> bool {
+        self.rights.contains(AccessMask::WRITE_DATA)
+    }
+
     fn in_use(self: &Arc<Self>) -> Option<InUse> {
         Some(InUse { open: Arc::clone(self.open.get()?), transient: Arc::clone(self) })
     }
@@ -132,15 +147,23 @@ impl Opens {
     pub(super) fn inode_in(&self, share: &Arc<Share>, file: &FileKey) -> Option<Inode> {
         let opens = self.0.lock();
         let of_file = opens.get(file)?.iter().filter(|transient| transient.is_usable());
-        let inodes = of_file.filter_map(|transient| Some((transient.purpose, transient.open.get()?.inode_in(share)?)));
-        inodes.max_by_key(|(purpose, _)| *purpose == Use::Writing).map(|(_, inode)| inode)
+        let inodes = of_file.filter_map(|transient| Some((transient.writes(), transient.open.get()?.inode_in(share)?)));
+        inodes.max_by_key(|(writes, _)| *writes).map(|(_, inode)| inode)
     }
 
     /// All opens through which the machine may have written a file, also the retired ones.
     pub(super) fn writers_of(&self, file: &FileKey) -> Vec<InUse> {
         let opens = self.0.lock();
-        let writers = opens.get(file).into_iter().flatten().filter(|transient| transient.purpose == Use::Writing);
+        let writers = opens.get(file).into_iter().flatten().filter(|transient| transient.writes());
         writers.filter_map(TransientOpen::in_use).collect()
+    }
+
+    /// Closes the machine's transient opens of a file soon, because they are in the way of its own
+    /// deny mode.
+    pub(super) fn retire_transient(&self, file: &FileKey) {
+        for transient in self.0.lock().get(file).into_iter().flatten().filter(|transient| transient.deny_mode.is_none()) {
+            transient.retired.cancel();
+        }
     }
 
     /// Removes an open, unless a request uses it or it has writes to sync.
@@ -170,24 +193,50 @@ impl Attempt<'_> {
         inode.require_data_access(caller, purpose == Use::Writing).await.map_err(stale)?;
         let share = self.share.config().share.get();
         let fits = |transient: &&Arc<TransientOpen>| {
-            transient.share == share && transient.purpose == purpose && transient.user == self.call.credential
+            let is_for_user = transient.deny_mode.is_some() || transient.user == self.call.credential;
+            transient.share == share && transient.rights.contains(purpose.rights()) && is_for_user
         };
         let transient = {
             let mut opens = self.machine.opens.0.lock();
             let of_file = opens.entry(inode.key()).or_default();
             let known = of_file.iter().filter(fits).find(|transient| transient.is_usable()).cloned();
-            known.unwrap_or_else(|| self.add_transient(of_file, inode.key(), purpose, None))
+            known.unwrap_or_else(|| self.add_transient(of_file, inode.key(), purpose.rights(), None, None))
         };
         let open = transient.open.get_or_try_init(|| inode.open_transient(caller, purpose.request())).await;
-        let open = Arc::clone(open.map_err(stale)?);
+        let open = match open.map_err(stale) {
+            Err(Status::SHARE_DENIED) if self.awaits_own_deny_mode(&inode.key()).await? => return Err(Status::DELAY),
+            open => Arc::clone(open?),
+        };
         Ok(InUse { transient, open })
+    }
+
+    /// True if the machine has a deny mode on the file that this node has yet to take over.
+    async fn awaits_own_deny_mode(&self, file: &FileKey) -> Result<bool> {
+        let in_table = self.call.life.service.holdings(self.machine.id.guid(), deny_mode_names(file), None).await?;
+        let is_taken = |id| self.machine.opens.with_id(id).is_some_and(|open| open.transient.is_usable());
+        Ok(in_table.opens.iter().any(|open| open.file == *file && !is_taken(open.id)))
+    }
+
+    /// Keeps the open of a deny mode, until its follower is stopped.
+    pub(super) fn keep_deny_mode(&self, open: Arc<Open>, rights: AccessMask, following: Following) {
+        let file = following.key.file();
+        let mut opens = self.machine.opens.0.lock();
+        let of_file = opens.entry(file.clone()).or_default();
+        self.add_transient(of_file, file, rights, Some(open), Some(following));
+        // A read or write has to find it before an open that is still to be made.
+        of_file.rotate_right(1);
     }
 
     /// Keeps the open of a new file for the writes that follow.
     pub(super) fn keep_open(&self, file: &FileKey, open: Arc<Open>) -> InUse {
         let mut opens = self.machine.opens.0.lock();
-        let transient =
-            self.add_transient(opens.entry(file.clone()).or_default(), file.clone(), Use::Writing, Some(Arc::clone(&open)));
+        let transient = self.add_transient(
+            opens.entry(file.clone()).or_default(),
+            file.clone(),
+            Use::Writing.rights(),
+            Some(Arc::clone(&open)),
+            None,
+        );
         InUse { transient, open }
     }
 
@@ -195,24 +244,27 @@ impl Attempt<'_> {
         &self,
         of_file: &mut Vec<Arc<TransientOpen>>,
         file: FileKey,
-        purpose: Use,
+        rights: AccessMask,
         open: Option<Arc<Open>>,
+        following: Option<Following>,
     ) -> Arc<TransientOpen> {
         let transient = Arc::new(TransientOpen {
             share: self.share.config().share.get(),
-            purpose,
+            rights,
+            deny_mode: following.as_ref().map(|following| following.key),
             user: Arc::clone(&self.call.credential),
             open: OnceCell::new_with(open),
             last_use: Instant::now().into(),
             has_unsynced_writes: false.into(),
+            own_writes: Mutex::default(),
             syncing: tokio::sync::Mutex::default(),
-            retired: self.machine.has_left.child_token(),
+            retired: following.as_ref().map_or(&self.machine.has_left, |following| &following.own.stop).child_token(),
         });
         of_file.push(Arc::clone(&transient));
         let life = Arc::clone(&self.call.life);
         let machine = Arc::clone(self.machine);
         let own = Arc::clone(&transient);
-        let close = async move { life.close_when_idle(&machine, file, own).await };
+        let close = async move { life.close_when_idle(&machine, file, own, following).await };
         self.machine.tasks.spawn(self.call.life.ended.clone().run_until_cancelled_owned(close));
         transient
     }
@@ -221,12 +273,20 @@ impl Attempt<'_> {
 impl Life {
     /// Closes an open once it is idle. The node first syncs its writes, because no descriptor would
     /// remain that reports their loss.
-    async fn close_when_idle(&self, machine: &Arc<Machine>, file: FileKey, transient: Arc<TransientOpen>) {
+    async fn close_when_idle(
+        &self,
+        machine: &Arc<Machine>,
+        file: FileKey,
+        transient: Arc<TransientOpen>,
+        following: Option<Following>,
+    ) {
         let waiter = &mut SilentWaiter;
         let Some(session) = machine.session() else { return };
         let caller = &mut Caller { service: Arc::clone(&self.service), session, token: Arc::new(Token::anonymous()), waiter };
         loop {
-            let rest = TRANSIENT_OPEN_IDLE.saturating_sub(transient.last_use.lock().elapsed());
+            let stays = following.is_some() && !transient.has_unsynced_writes.load(Ordering::SeqCst) && transient.is_usable();
+            let idle = if stays { Duration::ZERO } else { transient.last_use.lock().elapsed() };
+            let rest = TRANSIENT_OPEN_IDLE.saturating_sub(idle);
             if !rest.is_zero() && !transient.retired.is_cancelled() {
                 transient.retired.run_until_cancelled(tokio::time::sleep(rest)).await;
                 continue;
@@ -246,6 +306,10 @@ impl Life {
                 break;
             }
             tokio::time::sleep(IN_USE_POLL).await;
+        }
+        // A deny mode that its client has not ended stays in the table, and a node resumes it.
+        if following.as_ref().is_some_and(|following| !following.own.stop.is_cancelled() || machine.has_left.is_cancelled()) {
+            return;
         }
         let Some(open) = Arc::into_inner(transient).and_then(|transient| transient.open.into_inner()) else { return };
         let share = Arc::clone(&open.share);
@@ -270,7 +334,7 @@ impl Life {
                 id: open.id.get(),
                 user: self.name_of(&transient.user),
                 path: open.listed_path(),
-                access: transient.purpose.rights().bits(),
+                access: transient.rights.bits(),
                 address: machine.address.to_string(),
                 node: 0,
                 is_nfs: true,
@@ -286,7 +350,10 @@ impl Life {
             return ended.inspect_err(|error| tracing::warn!(%locks, %error, "cannot free the locks of an NFS 3 client")).ok()?;
         }
         let open = self.machines.all().iter().find_map(|machine| machine.opens.with_id(id))?;
-        open.transient.retired.cancel();
+        match open.transient.deny_mode {
+            Some(key) => self.end_deny_mode(key).await?,
+            None => open.transient.retired.cancel(),
+        }
         Some(open.path().to_string())
     }
 }

@@ -39,11 +39,14 @@ impl Transport {
     }
 }
 
-/// The programs on the port of NFS. Clients send only their notice of a reboot over UDP.
-const OFFERS: [(Program, Transport); 5] = [
+/// The programs on the port of NFS. Apple's and FreeBSD's lock managers use UDP whatever the mount uses.
+pub(super) const OFFERS: [(Program, Transport); 8] = [
     (Program::Nfs, Transport::Tcp),
+    (Program::Acl, Transport::Tcp),
     (Program::Mount, Transport::Tcp),
+    (Program::Mount, Transport::Udp),
     (Program::Nlm, Transport::Tcp),
+    (Program::Nlm, Transport::Udp),
     (Program::Nsm, Transport::Tcp),
     (Program::Nsm, Transport::Udp),
 ];
@@ -150,8 +153,8 @@ impl Query {
         })
     }
 
-    /// The results. `local` is the address to which the query has come, if the node knows it.
-    pub(super) fn answer(&self, listen: SocketAddr, local: Option<IpAddr>) -> Vec<u8> {
+    /// The results. `local` is the address to which the query has come.
+    pub(super) fn answer(&self, listen: SocketAddr, local: IpAddr) -> Vec<u8> {
         let mut out = Vec::new();
         match self {
             Query::Register => out.flag(false),
@@ -161,7 +164,7 @@ impl Query {
                 let transport = Transport::find(|transport| asked.netid == transport.netid(is_ipv6));
                 // A client behind address translation names the address under which it knows the node.
                 let named = parse_universal_address(&asked.address).map(|address| address.ip());
-                let host = named.or(local).unwrap_or(unspecified(is_ipv6));
+                let host = named.filter(|named| !named.is_unspecified()).unwrap_or(local);
                 let address = port_of(asked.program, transport, listen).map(|port| universal_address(SocketAddr::new(host, port)));
                 out.bytes(address.unwrap_or_default().as_bytes())
             }

@@ -11,8 +11,14 @@ use lease::limits::CHANGE_KEPT;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
+use crate::session::SLOTS_MAX;
+
 /// A client sends its unanswered requests again before new ones, so few replies can be in doubt.
 const KEPT_MAX: usize = 1024;
+/// A client keeps as many replies as one connection can have in doubt, however full the table is.
+const KEPT_MIN: usize = SLOTS_MAX as usize;
+/// More records go than come, so that the table shrinks.
+const SHED_AT_ONCE: usize = 2;
 
 /// The reply to one request. It stays empty after a try that has got none.
 pub(super) type SharedReply = Arc<OnceCell<Vec<u8>>>;
@@ -50,6 +56,15 @@ impl RepliesByClient {
         Arc::clone(replies)
     }
 
+    /// Forgets the oldest replies of the client that has the most in the table. Returns their hashes.
+    pub(super) fn shed(&self) -> Vec<u64> {
+        let all = self.0.lock();
+        let Some((replies, _)) = all.values().max_by_key(|(replies, _)| replies.0.lock().recorded.len()) else { return Vec::new() };
+        let mut recent = replies.0.lock();
+        let count = recent.recorded.len().saturating_sub(KEPT_MIN).min(SHED_AT_ONCE);
+        (0..count).filter_map(|_| recent.drop_oldest(true)).collect()
+    }
+
     /// Forgets the replies of a silent client when the table forgets its changes.
     pub(super) fn sweep(&self) {
         self.0.lock().retain(|_, (replies, last_change)| Arc::strong_count(replies) > 1 || last_change.elapsed() < CHANGE_KEPT);
@@ -57,6 +72,17 @@ impl RepliesByClient {
 }
 
 impl Recent {
+    fn kept(&mut self, is_in_table: bool) -> &mut VecDeque<KeptReply> {
+        if is_in_table { &mut self.recorded } else { &mut self.unrecorded }
+    }
+
+    /// Returns the hash of its request.
+    fn drop_oldest(&mut self, is_in_table: bool) -> Option<u64> {
+        let oldest = self.kept(is_in_table).pop_front()?;
+        self.release(oldest.hash, oldest.reply);
+        Some(oldest.hash)
+    }
+
     fn release(&mut self, hash: u64, reply: SharedReply) {
         drop(reply);
         if self.by_hash.get(&hash).is_some_and(|reply| Arc::strong_count(reply) == 1) {
@@ -86,14 +112,12 @@ impl Replies {
             recent.release(hash, reply);
             return None;
         };
-        let kept = if is_in_table { &mut recent.recorded } else { &mut recent.unrecorded };
+        let kept = recent.kept(is_in_table);
         kept.push_back(KeptReply { hash, reply, _charged: charged });
         if kept.len() <= KEPT_MAX {
             return None;
         }
-        let oldest = kept.pop_front()?;
-        recent.release(oldest.hash, oldest.reply);
-        is_in_table.then_some(oldest.hash)
+        recent.drop_oldest(is_in_table).filter(|_| is_in_table)
     }
 }
 

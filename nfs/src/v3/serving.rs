@@ -19,9 +19,11 @@ use crate::handle::FileHandle;
 use crate::life::Life;
 use crate::status::{Result, Status};
 
-/// How long a request waits for other clients, and for the cluster. A client that is told to try
-/// later pauses for about as long, so the node first tries again by itself.
-const WAIT_MAX: Duration = Duration::from_secs(5);
+/// How long a request waits for other clients, and for the cluster. libnfs does not try again after
+/// JUKEBOX, but gives its program an error.
+const WAIT_MAX: Duration = Duration::from_secs(120);
+/// That time for a request whose client asks again anyway.
+const SHORT_WAIT: Duration = Duration::from_secs(5);
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
@@ -47,13 +49,13 @@ pub(super) trait Task: Sync {
         false
     }
 
-    /// True if `allow` and `deny` do not apply to this request. Root has to mount the share, and a
-    /// client has to give up its locks.
-    fn is_for_any_user(&self) -> bool;
+    /// True if `allow` and `deny` do not apply to this request. Root has to mount the share.
+    fn is_for_any_user(&self) -> bool {
+        false
+    }
 
-    /// True if it only gives up the client's own locks. That works even if the share no longer
-    /// admits the client, because the locks would stay for ever.
-    fn only_releases(&self) -> bool {
+    /// True if each client asks again when it is told to.
+    fn is_asked_again(&self) -> bool {
         false
     }
 
@@ -154,9 +156,7 @@ impl Incoming {
     /// The machine of a request on a share. A refused sender gets none, and so costs no memory.
     pub(super) fn machine_for(&self, task: &impl Task) -> Result<Arc<Machine>> {
         let share = self.life.service.shares.with_id(task.share()?).ok_or(Status::STALE)?;
-        if !task.only_releases() {
-            self.check_share(&share.config())?;
-        }
+        self.check_share(&share.config())?;
         self.life.machine_at(self.peer.client.ip(), self.peer.server)
     }
 
@@ -165,7 +165,10 @@ impl Incoming {
         let begun = Instant::now();
         let cancel = self.peer.hurry.child_token();
         let limit = async {
-            tokio::time::sleep(WAIT_MAX).await;
+            tokio::time::sleep(SHORT_WAIT).await;
+            while !task.is_asked_again() && self.peer.is_open() && begun.elapsed() < WAIT_MAX {
+                tokio::time::sleep(SHORT_WAIT).await;
+            }
             cancel.cancel();
             std::future::pending().await
         };

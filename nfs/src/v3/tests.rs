@@ -30,9 +30,11 @@ fn calls() -> Vec<(Procedure, Vec<u8>)> {
         "", "h", "hs111", "hn", "h7", "h", "h009", "h0032n", "hn1s", "hns", "hnsn", "hn3s12", "hn", "hn", "hnhn", "hhn", "h00009",
         "h000099", "h", "h", "h", "h000",
     ];
-    let of_nlm = [(1, "n1l"), (2, "n11l03"), (3, "n11l"), (4, "nl"), (7, "n11l03"), (20, "nnhn0"), (22, "n01l00"), (23, "n1")];
+    let of_nlm = [(1, "n1l"), (2, "n11l03"), (3, "n11l"), (4, "nl"), (7, "n11l03"), (20, "nnhn030"), (22, "n01l00"), (23, "n1")];
     let others = [
         (Program::Mount, 3, 1, "n"),
+        (Program::Acl, 3, 1, "h5"),
+        (Program::Acl, 3, 2, "h5 11 107 00"),
         (Program::Nsm, 1, 6, "n3"),
         (Program::Portmap, 2, 3, "136"),
         (Program::Portmap, 4, 3, "13nnn"),
@@ -79,13 +81,13 @@ fn an_unknown_version_or_procedure_has_its_own_error() {
 
 #[test]
 fn the_port_mapper_names_the_address_that_the_client_knows() {
-    let answer = |netid: &'static str, known: &'static str, local: Option<[u8; 4]>| {
+    let answer = |netid: &'static str, known: &'static str, local: [u8; 4]| {
         let asked = Binding { program: Program::Mount.number(), version: 3, netid: netid.into(), address: known.into() };
-        let results = Query::Address(asked).answer(([0, 0, 0, 0], 2049).into(), local.map(Into::into));
+        let results = Query::Address(asked).answer(([0, 0, 0, 0], 2049).into(), local.into());
         parse_universal_address(&Reader::new(results.into()).bytes(255).unwrap()).map(|address| address.to_string())
     };
-    assert_eq!(answer("tcp", "192.0.2.1.0.111", Some([10, 0, 0, 1])).as_deref(), Some("192.0.2.1:2049"));
-    assert_eq!(answer("tcp", "", Some([10, 0, 0, 1])).as_deref(), Some("10.0.0.1:2049"));
-    assert_eq!(answer("tcp6", "", None).as_deref(), Some("[::]:2049"));
-    assert_eq!(answer("udp", "", None), None);
+    assert_eq!(answer("tcp", "192.0.2.1.0.111", [10, 0, 0, 1]).as_deref(), Some("192.0.2.1:2049"));
+    assert_eq!(answer("tcp", "", [10, 0, 0, 1]).as_deref(), Some("10.0.0.1:2049"));
+    assert_eq!(answer("udp", "0.0.0.0.0.0", [10, 0, 0, 1]).as_deref(), Some("10.0.0.1:2049"));
+    assert_eq!(answer("sctp", "", [10, 0, 0, 1]), None);
 }

@@ -15,7 +15,7 @@ fn a_call_that_is_no_compound_gets_the_answer_of_rpc() {
     // Each call has the version of RPC, the program, its version, the procedure and the flavor.
     for (what, call, reply) in [
         ("NULL", [2, NFS_PROGRAM, 4, 0, 0], &[0, 0, 0, 0][..]),
-        ("PROG_UNAVAIL", [2, 100_227, 3, 0, 0], &[0, 0, 0, 1]),
+        ("PROG_UNAVAIL", [2, 100_999, 3, 0, 0], &[0, 0, 0, 1]),
         ("PROG_MISMATCH", [2, NFS_PROGRAM, 3, 0, 0], &[0, 0, 0, 2, 4, 4]),
         ("PROC_UNAVAIL", [2, NFS_PROGRAM, 4, 2, 0], &[0, 0, 0, 3]),
         ("GARBAGE_ARGS", [2, NFS_PROGRAM, 4, 1, 0], &[0, 0, 0, 4]),

@@ -290,6 +290,7 @@ pub(super) fn spec_in(share: &Record, catalog: &impl Records) -> Option<ShareSpe
         .chain(times.map(|key| (key.name, time(key))))
         .collect();
     spec.further_settings.extend(share.text(key::PERMISSIONS).map(|which| (key::PERMISSIONS.name, which.to_owned())));
+    spec.further_settings.extend(share.text(key::NFS).map(|_| (key::NFS3.name, spec.nfs3.to_string())));
     Some(spec)
 }
 

@@ -50,7 +50,7 @@ impl Acl {
     }
 
     /// The mode of a file that has this ACL.
-    pub(crate) fn implied_mode(&self) -> Option<u32> {
+    pub fn implied_mode(&self) -> Option<u32> {
         Some(self.get(AclTag::Owner)? << 6 | self.get(self.group_class())? << 3 | self.get(AclTag::Other)?)
     }
 

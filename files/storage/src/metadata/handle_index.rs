@@ -4,7 +4,7 @@
 //! [compact records](super::file_places), or such a link from an older version. A record is only a hint: the node checks the
 //! id of what it finds. If a program on the host has renamed the file, the node searches the volume for the inode number.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -37,6 +37,8 @@ const CACHE_BYTES_PER_RECORD: usize = 1024;
 const DEPTH_MAX: usize = 2048;
 /// A node writes the record of a file that is in use again after this time, so that the record does not expire.
 const RENEWED_AFTER: Duration = Duration::from_hours(24);
+/// The folders whose names the node keeps.
+const FOLDERS_MAX: usize = 1024;
 /// The links that the node checks in one sweep.
 const SWEPT_MAX: usize = 4096;
 
@@ -54,12 +56,38 @@ pub(crate) struct HandleIndex {
     are_kept: AtomicBool,
     /// The newer and the older generation. Each record has the time of its writing.
     remembered: Mutex<[HashMap<FileId, (IndexEntry, Duration)>; 2]>,
-    /// The names of the folder that the node has last read for a compact record, by their hashes. After a failover clients ask for many of them.
-    last_folder: Mutex<(FileId, HashMap<u64, Name>, Option<Reservation>)>,
+    /// The folders that the node has read for compact records, from the oldest on. After a failover
+    /// clients ask for many of their files.
+    folders: Mutex<VecDeque<FolderNames>>,
     pub(super) files: FilePlaces,
 }
 
+/// The names of a folder by their hashes.
+#[derive(Debug)]
+struct FolderNames {
+    folder: FileId,
+    names: HashMap<u64, Name>,
+    bytes: usize,
+    _reserved: Reservation,
+}
+
 impl HandleIndex {
+    fn name_at(&self, place: &Place) -> Option<Name> {
+        let folders = self.folders.lock();
+        folders.iter().find(|known| known.folder == place.folder)?.names.get(&place.name).cloned()
+    }
+
+    /// The oldest folders go if all together would take over half of the caches' memory.
+    fn keep_names(&self, folder: FileId, names: HashMap<u64, Name>, bytes: usize) {
+        let mut folders = self.folders.lock();
+        folders.retain(|known| known.folder != folder);
+        let is_full = |folders: &VecDeque<FolderNames>| {
+            folders.len() >= FOLDERS_MAX || folders.iter().map(|known| known.bytes).sum::<usize>() + bytes > cache_bytes() / 2
+        };
+        while is_full(&folders) && folders.pop_front().is_some() {}
+        folders.extend(Reservation::for_bytes(bytes).map(|reserved| FolderNames { folder, names, bytes, _reserved: reserved }));
+    }
+
     fn get(&self, id: FileId) -> Option<IndexEntry> {
         self.with_time(id).map(|(indexed, _)| indexed)
     }
@@ -166,18 +194,13 @@ impl Volume {
     fn open_compact(&self, id: FileId, root: FileId) -> Result<Option<Object>> {
         for place in self.places_of(id)? {
             let Some(Object::File(folder)) = self.open_linked(place.folder, root)? else { continue };
-            let known = Some(self.handle_index().last_folder.lock()).filter(|last| last.0 == place.folder);
-            let mut name = known.and_then(|last| last.1.get(&place.name).cloned());
+            let mut name = self.handle_index().name_at(&place);
             if name.is_none() {
                 // The wanted hash sorts first, so the window has that name even in a huge folder.
                 let window = folder.window(|name| Some((name_hash(name).wrapping_sub(place.name), name.clone())))?;
                 name = window.entries.first().filter(|(distance, _)| *distance == 0).map(|(_, name)| name.clone());
-                let mut last = self.handle_index().last_folder.lock();
-                *last = Default::default();
-                if let Some(reserved) = Reservation::for_bytes(window.bytes) {
-                    let names = window.entries.into_iter().map(|(distance, name)| (distance.wrapping_add(place.name), name));
-                    *last = (place.folder, names.collect(), Some(reserved));
-                }
+                let names = window.entries.into_iter().map(|(distance, name)| (distance.wrapping_add(place.name), name));
+                self.handle_index().keep_names(place.folder, names.collect(), window.bytes);
             }
             if let Some(name) = name
                 && let Some(found) = if_there(folder.open_entry(&name, OpenMode::BY_ID))?.filter(|found| found.id() == id)

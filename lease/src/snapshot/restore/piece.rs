@@ -229,7 +229,13 @@ fn take(into: &mut File, has_head: &mut bool, place: Place, value: &[u8], again:
             RecordOf::Handle(into.key(), open, &kept).write_value(again);
             into.restore_handle(open, kept)
         }
-        Place::Catalog(..) | Place::Intent(_) | Place::Fence(..) | Place::Answer(_) | Place::Returning(_) | Place::Promise(_) => {
+        Place::Catalog(..)
+        | Place::Intent(_)
+        | Place::Fence(..)
+        | Place::Nlm(_)
+        | Place::Answer(_)
+        | Place::Returning(_)
+        | Place::Promise(_) => {
             return None;
         }
     })

@@ -11,7 +11,7 @@ use crate::id::{NoticeNumber, RequestId, Sequence, ServerId, ShareId};
 use crate::levels::RULE_LEVEL;
 use crate::promise::Subject;
 use crate::settings::{Settings, ShareSettings};
-use crate::snapshot::encode::{answer, fencing, intent};
+use crate::snapshot::encode::{answer, fencing, intent, nlm};
 use crate::snapshot::key::{self, Group, Place};
 use crate::snapshot::{Digest, Record, StateHash, wire};
 use crate::state::{Answer, FenceSlot, Meta, Promise, Returning, State};
@@ -58,6 +58,7 @@ impl Rest {
                 // No scope is in one server's quarantine twice.
                 is_new && state.index().quarantined.len() == before + usize::from(matches!(slot, FenceSlot::Quarantined(_)))
             }
+            (Group::Meta, Place::Nlm(key)) => state.set_nlm_record(key, Some(nlm::decode(value)?)).is_none(),
             (Group::Share(id), Place::Head) => self.shares.insert(*id, share(value)?).is_none(),
             (Group::Share(_), Place::Catalog(key, part)) => {
                 self.catalog.entry(key).or_default().insert(part, value.to_vec()).is_none()

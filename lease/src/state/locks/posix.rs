@@ -1,6 +1,6 @@
 //! Locks of NFS: what an owner locks or unlocks replaces what it has locked there already (RFC 8881 18.10, 18.12).
 
-use super::Locks;
+use super::{LockRecord, Locks, place_of};
 use crate::range::{ByteRange, LockOwner, RangeLock};
 
 /// What locking or unlocking a range comes to.
@@ -38,10 +38,24 @@ impl RangeLock {
 }
 
 impl Locks {
+    /// The locks of an NFS owner that overlap a range, in the order of their offsets. They never
+    /// overlap each other, so only one can begin before the range.
+    pub(crate) fn own_in(&self, owner: LockOwner, range: ByteRange) -> impl Iterator<Item = &LockRecord> {
+        let own = self.owners.get(&owner);
+        let edge = (ByteRange { offset: range.offset, length: 0 }, 0);
+        let before = own.and_then(|own| own.range(..edge).next_back());
+        let within = own.into_iter().flat_map(move |own| own.range(edge..));
+        let near = before.into_iter().chain(within.take_while(move |(held, _)| u128::from(held.offset) < range.end()));
+        near.filter(move |(held, _)| held.overlaps(range)).filter_map(|(_, number)| self.records.get(number))
+    }
+
     /// What it comes to if an owner has this range locked in this way from here on, or not at all.
     pub(crate) fn replaced(&self, owner: LockOwner, range: ByteRange, exclusive: Option<bool>) -> Replaced {
         let mut replaced = Replaced::default();
-        for own in self.overlapping(range).filter(|lock| lock.owner == owner) {
+        let mut overlapping: Vec<&LockRecord> = self.own_in(owner, range).collect();
+        // The order decides the numbers of the new locks, so it is a rule of the table.
+        overlapping.sort_unstable_by_key(|own| place_of(own));
+        for own in overlapping {
             let RangeLock { range: was, exclusive } = own.lock;
             replaced.gone.push(own.number);
             let left = was.without(range).into_iter().flatten();

@@ -11,7 +11,8 @@ use crate::handle::FileHandle;
 use crate::session::DATA_BYTES_MAX;
 use crate::status::{Result, Status};
 use crate::v3::attributes::{Settings, time_of};
-use crate::v3::opens::Use;
+use crate::v3::opens::{InUse, Use};
+use crate::v3::own_writes::Version;
 use crate::xdr::{Writer, word};
 
 const UNSTABLE: u32 = 0;
@@ -66,7 +67,10 @@ impl Reply<'_, '_, '_> {
             open.note_unsynced_write();
         }
         open.checked(life.note_sync(&open.share, written))?;
-        self.append_wcc_data(&open.inode_in(&self.attempt.share).unwrap_or(inode)).await;
+        let after = self.fresh_attributes(&open.inode_in(&self.attempt.share).unwrap_or(inode)).await;
+        after.inspect(|after| open.own_writes().lock().note(offset + count as u64, after));
+        Version::encode(None, &mut self.out);
+        self.append_attributes(after.as_ref());
         self.out.u32(word(count)).u32(if is_synced { FILE_SYNC } else { UNSTABLE }).u64(verifier);
         Ok(())
     }
@@ -86,7 +90,10 @@ impl Reply<'_, '_, '_> {
         }
         synced?;
         let verifier = life.verifier(&inode.share);
-        self.append_wcc_data(&inode).await;
+        let now = self.fresh_attributes(&inode).await;
+        let kept = |open: &InUse| std::mem::take(&mut *open.own_writes().lock()).kept_by_client(now.as_ref()?);
+        Version::encode(writers.iter().filter_map(kept).max(), &mut self.out);
+        self.append_attributes(now.as_ref());
         self.out.u64(verifier);
         Ok(())
     }

@@ -2,13 +2,13 @@
 
 use bytes::Bytes;
 use files::Kind;
-use files::posix::SpecialKind;
+use files::posix::{PosixAcls, SpecialKind};
 
 use crate::handle::FileHandle;
 use crate::session::DATA_BYTES_MAX;
 use crate::status::{Result, Status};
-use crate::v3::Undecodable;
 use crate::v3::attributes::{Settings, decode_handle, optional};
+use crate::v3::{Undecodable, acl};
 use crate::xdr::Reader;
 
 const LAST_PROCEDURE: u32 = 21;
@@ -80,6 +80,9 @@ pub(super) enum Action {
     /// PATHCONF.
     PathLimits,
     Commit,
+    /// GETACL of NFSACL, with the bits of the wanted parts.
+    GetAcls(u32),
+    SetAcls(PosixAcls),
 }
 
 /// A createhow3.
@@ -102,6 +105,15 @@ impl Request {
             return Err(Undecodable::Procedure);
         }
         Ok(Request { file: decode_handle(from)?, action: Action::decode(procedure, from)? })
+    }
+
+    /// A procedure of the program NFSACL.
+    pub(in crate::v3) fn decode_acl(procedure: u32, from: &mut Reader) -> std::result::Result<Request, Undecodable> {
+        match procedure {
+            1 => Ok(Request { file: decode_handle(from)?, action: Action::GetAcls(from.u32()?) }),
+            2 => Ok(Request { file: decode_handle(from)?, action: Action::SetAcls(acl::decode(from)?) }),
+            _ => Err(Undecodable::Procedure),
+        }
     }
 }
 
@@ -182,11 +194,16 @@ impl Action {
             Action::Remove { .. } => "delete",
             Action::Rename { .. } => "rename",
             Action::Write { .. } | Action::Commit => "write",
-            Action::SetAttributes { .. } => "set",
+            Action::SetAttributes { .. } | Action::SetAcls(_) => "set",
             Action::Read { .. } | Action::ReadLink => "read",
             Action::Lookup(_) => "lookup",
             Action::List { .. } => "list",
-            Action::GetAttributes | Action::Access(_) | Action::Space | Action::Limits | Action::PathLimits => "query",
+            Action::GetAttributes
+            | Action::GetAcls(_)
+            | Action::Access(_)
+            | Action::Space
+            | Action::Limits
+            | Action::PathLimits => "query",
         }
     }
 
@@ -208,6 +225,7 @@ impl Action {
         matches!(
             self,
             Action::SetAttributes { .. }
+                | Action::SetAcls(_)
                 | Action::Write { .. }
                 | Action::Create { .. }
                 | Action::Make { .. }
@@ -228,6 +246,8 @@ impl Action {
             | Action::List { .. }
             | Action::Space
             | Action::Limits
+            | Action::GetAcls(_)
+            | Action::SetAcls(_)
             | Action::PathLimits => 1,
             Action::SetAttributes { .. }
             | Action::Write { .. }

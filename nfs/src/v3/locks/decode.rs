@@ -2,7 +2,9 @@
 
 use bytes::Bytes;
 use lease::{ByteRange, RangeLock};
+use xxhash_rust::xxh3::xxh3_64;
 
+use super::deny_modes::DenyMode;
 use crate::handle::FileHandle;
 use crate::status::{Result, Status};
 use crate::v3::Undecodable;
@@ -36,6 +38,11 @@ pub(crate) struct Request {
     pub(super) result_procedure: Option<u32>,
     /// The nlm4_lock as it has come. The client finds its waiting process by it.
     as_sent: Bytes,
+    /// The number of the procedure's synchronous form, and its arguments.
+    pub(super) procedure: u32,
+    pub(super) arguments: Bytes,
+    /// The node has taken the request from its record in the table, and no client awaits a reply.
+    pub(super) is_resumed: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -49,10 +56,13 @@ pub(super) enum Action {
     },
     Cancel(RangeLock),
     Unlock(RangeLock),
-    /// SHARE and UNSHARE, which a client for Windows sends at each open and close.
-    Share {
-        denies: bool,
-    },
+    Share(DenyMode),
+    Unshare,
+}
+
+/// True for a procedure by which a client only gives something up.
+pub(in crate::v3) fn is_release(procedure: u32) -> bool {
+    [CANCEL, UNLOCK, CANCEL + MSG_OFFSET, UNLOCK + MSG_OFFSET, UNSHARE, FREE_ALL].contains(&procedure)
 }
 
 fn object(from: &mut Reader) -> Result<Bytes> {
@@ -69,6 +79,27 @@ fn range(from: &mut Reader) -> Result<ByteRange> {
     Ok(ByteRange::new(offset, if length == 0 { to_end } else { length.min(to_end) }))
 }
 
+impl Action {
+    /// Reads the arguments behind the lock. Those of a deny mode have no `lock`.
+    fn decode(procedure: u32, lock: Option<RangeLock>, blocks: bool, from: &mut Reader) -> Result<Action> {
+        // The table has kept the locks and the deny modes, so a reclaim is an ordinary request.
+        Ok(match (procedure, lock) {
+            (TEST, Some(lock)) => Action::Test(lock),
+            (CANCEL, Some(lock)) => Action::Cancel(lock),
+            (UNLOCK, Some(lock)) => Action::Unlock(lock),
+            (_, Some(lock)) => {
+                let _reclaims = from.flag()?;
+                Action::Lock { lock, blocks: blocks && procedure == LOCK, nsm_state: from.u32()? }
+            }
+            (_, None) => {
+                let mode = DenyMode { denied: from.u32()?, access: from.u32()? };
+                let _reclaims = from.flag()?;
+                if procedure == SHARE { Action::Share(mode) } else { Action::Unshare }
+            }
+        })
+    }
+}
+
 impl Request {
     pub(in crate::v3) fn decode(procedure: u32, from: &mut Reader) -> std::result::Result<Request, Undecodable> {
         let is_message = (TEST + MSG_OFFSET..=UNLOCK + MSG_OFFSET).contains(&procedure);
@@ -77,35 +108,43 @@ impl Request {
         if ![TEST, LOCK, CANCEL, UNLOCK, SHARE, UNSHARE, UNMONITORED_LOCK].contains(&procedure) {
             return Err(Undecodable::Procedure);
         }
+        let all = from.rest().clone();
         let cookie = object(from)?;
         let blocks = matches!(procedure, LOCK | CANCEL | UNMONITORED_LOCK) && from.flag()?;
         let exclusive = matches!(procedure, TEST | LOCK | CANCEL | UNMONITORED_LOCK) && from.flag()?;
-        let start = from.rest().clone();
+        let lock_at = all.len() - from.rest().len();
         let host = object(from)?;
         let file = FileHandle::decode(&object(from)?).unwrap_or(FileHandle::Root);
         let owner_handle = object(from)?;
-        if matches!(procedure, SHARE | UNSHARE) {
-            let action = Action::Share { denies: from.u32()? != 0 && procedure == SHARE };
-            return Ok(Request { cookie, host, file, owner_handle, svid: 0, action, result_procedure, as_sent: Bytes::new() });
-        }
-        let svid = from.u32()?;
-        let lock = RangeLock { range: range(from)?, exclusive };
-        let as_sent = Bytes::copy_from_slice(&start[..start.len() - from.rest().len()]);
-        let action = match procedure {
-            TEST => Action::Test(lock),
-            CANCEL => Action::Cancel(lock),
-            UNLOCK => Action::Unlock(lock),
-            _ => {
-                // The table has kept the locks, so a reclaim is an ordinary request.
-                let _reclaims = from.flag()?;
-                Action::Lock { lock, blocks: blocks && procedure == LOCK, nsm_state: from.u32()? }
-            }
-        };
-        Ok(Request { cookie, host, file, owner_handle, svid, action, result_procedure, as_sent })
+        let is_share = matches!(procedure, SHARE | UNSHARE);
+        let svid = if is_share { 0 } else { from.u32()? };
+        let lock = if is_share { None } else { Some(RangeLock { range: range(from)?, exclusive }) };
+        let lock_end = all.len() - from.rest().len();
+        let action = Action::decode(procedure, lock, blocks, from)?;
+        let arguments = Bytes::copy_from_slice(&all[..all.len() - from.rest().len()]);
+        let as_sent = arguments.slice(lock_at..lock_end);
+        Ok(Request {
+            cookie,
+            host,
+            file,
+            owner_handle,
+            svid,
+            action,
+            result_procedure,
+            as_sent,
+            procedure,
+            arguments,
+            is_resumed: false,
+        })
     }
 
-    pub(in crate::v3) fn svid(&self) -> u32 {
-        self.svid
+    pub(super) fn resumed(self) -> Request {
+        Request { is_resumed: true, ..self }
+    }
+
+    /// Stands for the process in the order of a client's requests. A deny mode has no svid.
+    pub(in crate::v3) fn process(&self) -> u64 {
+        if matches!(self.action, Action::Share(_) | Action::Unshare) { xxh3_64(&self.owner_handle) } else { self.svid.into() }
     }
 
     /// The arguments of GRANTED for this request.

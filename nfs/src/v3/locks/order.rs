@@ -10,8 +10,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-/// The end of the last turn of each process, by the client's address and the process's svid.
-type LastTurns = Mutex<BTreeMap<(IpAddr, u32), Arc<CancellationToken>>>;
+/// The end of the last turn of each process, by the client's address and the process's number.
+type LastTurns = Mutex<BTreeMap<(IpAddr, u64), Arc<CancellationToken>>>;
 
 #[derive(Debug, Default)]
 pub(crate) struct LockOrder(Arc<LastTurns>);
@@ -20,16 +20,16 @@ pub(crate) struct LockOrder(Arc<LastTurns>);
 #[derive(Debug)]
 pub(in crate::v3) struct Turn {
     all: Arc<LastTurns>,
-    process: (IpAddr, u32),
+    process: (IpAddr, u64),
     previous_end: Option<Arc<CancellationToken>>,
     end: Arc<CancellationToken>,
 }
 
 impl LockOrder {
-    pub(in crate::v3) fn enter(&self, client: IpAddr, svid: u32) -> Turn {
+    pub(in crate::v3) fn enter(&self, client: IpAddr, process: u64) -> Turn {
         let end = Arc::new(CancellationToken::new());
-        let previous_end = self.0.lock().insert((client, svid), Arc::clone(&end));
-        Turn { all: Arc::clone(&self.0), process: (client, svid), previous_end, end }
+        let previous_end = self.0.lock().insert((client, process), Arc::clone(&end));
+        Turn { all: Arc::clone(&self.0), process: (client, process), previous_end, end }
     }
 }
 
@@ -61,7 +61,7 @@ mod tests {
     fn a_request_waits_only_for_the_earlier_ones_of_its_process() {
         let order = LockOrder::default();
         let client = IpAddr::from([10, 0, 0, 7]);
-        let [first, second, other] = [1, 1, 2].map(|svid| order.enter(client, svid));
+        let [first, second, other] = [1, 1, 2].map(|process| order.enter(client, process));
         let may_begin = |turn: &Turn| turn.wait().now_or_never().is_some();
         assert_eq!([&first, &second, &other].map(may_begin), [true, false, true]);
         drop(first);

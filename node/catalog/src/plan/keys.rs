@@ -78,6 +78,11 @@ pub(super) fn add_share(plan: &mut Plan, before: Option<&Record>, after: Option<
         (None, Some(share)) => add_new_share(plan, share),
         (Some(share), None) => {
             plan.risk(Effect::Deletion, format!("{share} is removed, and its clients are disconnected. Its files stay"));
+            if share.text(key::NFS).is_some() {
+                let advice =
+                    "its NFS mounts become stale. An undo heals them, but after a new share add, clients have to mount again";
+                plan.step(Effect::Loss, format!("{share}: {advice}"));
+            }
         }
         (None, None) => {}
     }

@@ -6,6 +6,9 @@ use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use tenure_common::status::health::{Finding, LISTED_MAX, Verdict};
 
+const WITHOUT_NFS3: &str =
+    "no export has it, so showmount and rpcinfo find nothing. Proxmox and XenServer probe with those: give their share nfs3=true";
+
 /// The differences between the shares, users and pool addresses of the nodes that run an SMB server.
 pub(crate) fn differences(
     statuses: &BTreeMap<u64, pb::StatusResponse>,
@@ -37,6 +40,11 @@ pub(crate) fn differences(
                 say(verdict, "share settings", format!("'{}' differs in {key}: {values}", first.name));
             }
         }
+    }
+    let nfs3: BTreeSet<&String> =
+        shares.values().flat_map(BTreeMap::values).filter_map(|share| share.settings.get("nfs3")).collect();
+    if nfs3.iter().eq(&["false"]) {
+        say(Verdict::Ok, "NFS 3", WITHOUT_NFS3.to_owned());
     }
     for (address, on) in addresses.iter().filter(|(_, on)| on.len() < servers.len()) {
         say(Verdict::Warning, "address", format!("{address} is missing in smb.addresses of {}", named(servers.difference(on))));

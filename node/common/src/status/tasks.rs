@@ -1,6 +1,7 @@
 //! The results of everyday tasks, as the commands and the pages for administrators both show them.
 
 use lease::OpenId;
+use lease::nfs3::LockId;
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use serde::Serialize;
@@ -19,7 +20,7 @@ pub struct OpenFile {
     open: String,
     user: String,
     /// The client's address. Absent while the open waits for a reconnect, as are the next two
-    /// fields.
+    /// fields. The locks of NFS 3 belong to no node.
     address: Option<String>,
     node: Option<String>,
     protocol: Option<&'static str>,
@@ -33,11 +34,11 @@ impl OpenFile {
         let pb::OpenFileEntry { id, user, path, access, address, node, is_nfs } = entry;
         let ((share, path), is_connected) = (path.split_once('\\').unwrap_or((&path, "")), node != 0);
         OpenFile {
-            open: OpenId::new(id).to_string(),
+            open: LockId::name_of(OpenId::new(id)),
             user,
-            address: is_connected.then_some(address),
+            address: (is_connected || is_nfs).then_some(address),
             node: is_connected.then(|| NodeId::new(node).to_string()),
-            protocol: is_connected.then_some(if is_nfs { "NFS" } else { "SMB" }),
+            protocol: (is_connected || is_nfs).then_some(if is_nfs { "NFS" } else { "SMB" }),
             access: RIGHTS.iter().filter(|(bits, _)| access & bits != 0).map(|(_, name)| *name).collect(),
             share: share.to_owned(),
             path: path.replace('\\', "/"),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use files::{is_at_or_below, means_user};
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
-use lease::{OpenId, case};
+use lease::{Access, NlmLocks, OpenId, View, case};
 use raft::{Consistency, MemberStatus};
 use rpc::proto::v1 as pb;
 use tenure_catalog::quoted;
@@ -184,8 +184,32 @@ impl CatalogNode {
         let kept = self.kept_files().await?.into_iter();
         let kept =
             kept.map(|pb::OpenFile { id, user, path, access }| pb::OpenFileEntry { id, user, path, access, ..Default::default() });
-        let all = search.page(kept.chain(live));
+        let all = search.page(kept.chain(self.nlm_locks().await?).chain(live));
         Ok(pb::ListOpenFilesResponse { opens: all.opens, more: more || all.more, problems })
+    }
+
+    /// An entry for the locks of each process of an NFS 3 client on each file. No node has those
+    /// files open.
+    async fn nlm_locks(&self) -> Result<Vec<pb::OpenFileEntry>, Status> {
+        let all = self
+            .coordinator
+            .look(Consistency::Linearizable, View::nlm_locks)
+            .await
+            .map_err(|why| rpc::status::unavailable(&why))?;
+        let entry = |NlmLocks { id, host, file, path, exclusive }| {
+            let share = self.front()?.shares.of_volume(file.volume)?.config();
+            let address = lease::nfs3::address_of(host)?;
+            Some(pb::OpenFileEntry {
+                id: id.as_open().get(),
+                user: format!("{NFS_CLIENT}{address}"),
+                path: format!("{}\\{path}", share.name),
+                access: if exclusive { Access::WRITE_DATA } else { Access::READ_DATA },
+                address,
+                node: 0,
+                is_nfs: true,
+            })
+        };
+        Ok(all.into_iter().filter_map(entry).collect())
     }
 
     /// The opens under a name that belong to no SMB session, and so outlast the end of all

@@ -7,7 +7,7 @@ use lease::{Action, Intent, IntentCommand, NameChange, NewName, NfsCommand, Open
 use super::command::{sequence, session_id};
 use super::field::BadField;
 use super::ids::{file_id, file_key, file_key_to, name, not_zero};
-use super::nfs::{delegate_from, made_from, nfs_request_from, nfs_request_to, pass_locks_from};
+use super::nfs::{delegate_from, made_from, nfs_request_from, nfs_request_to, nlm_from, pass_locks_from};
 use crate::proto::v1 as pb;
 use crate::proto::v1::intent_request::Command as Wire;
 
@@ -28,6 +28,7 @@ pub fn action_from(command: Option<&Wire>) -> Result<Action, BadField> {
             Wire::Delegate(asked) => return delegate_from(asked).map(Action::Nfs),
             Wire::PassLocks(asked) => return pass_locks_from(asked).map(Action::Nfs),
             Wire::Made(asked) => return made_from(asked).map(Action::Nfs),
+            Wire::Nlm(bytes) => return nlm_from(bytes).map(Action::Nfs),
             Wire::Forget(request) => return Ok(NfsCommand::Forget(nfs_request_from(request)?).into()),
         },
     ))

@@ -112,6 +112,11 @@ pub(super) fn made_from(pb::Made { request, file }: &pb::Made) -> Result<NfsComm
     Ok(NfsCommand::Made { request, file: file_id("file", file)? })
 }
 
+pub(super) fn nlm_from(bytes: &[u8]) -> Result<NfsCommand, BadField> {
+    let command = NfsCommand::from_bytes(bytes).filter(|command| matches!(command, NfsCommand::Nlm { .. }));
+    command.ok_or_else(|| BadField::new("nlm", "is no step that this node knows"))
+}
+
 /// The command for the wire. None if this version of the SDK does not know it.
 pub(crate) fn nfs_command_to(command: &NfsCommand) -> Option<Wire> {
     Some(match command {
@@ -130,6 +135,7 @@ pub(crate) fn nfs_command_to(command: &NfsCommand) -> Option<Wire> {
             Wire::Made(pb::Made { request: Some(nfs_request_to(*request)), file: file.to_bytes().to_vec() })
         }
         NfsCommand::Forget(request) => Wire::Forget(nfs_request_to(*request)),
+        NfsCommand::Nlm { .. } => Wire::Nlm(command.to_bytes()),
         _ => return None,
     })
 }

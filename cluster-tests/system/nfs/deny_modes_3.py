@@ -1,0 +1,72 @@
+"""The deny modes that the NFS client of Windows sends with NLM (docs/inside-nfs3.md)."""
+
+from harness.client import OK, status
+from harness.cluster import EXPORTED, UIDS, Cluster, put
+from harness.host import each, equal, until
+from harness.raw import outcome
+from harness.raw_nfs import opaque, words
+from harness.raw_nfs3 import FREE_ALL, NLM, Nfs3, call_of
+
+NOTHING, READING, WRITING, BOTH = range(4)
+SHARING_VIOLATION = 0xC0000043
+
+
+def check_deny_modes() -> None:
+    def new_file(name: str) -> bytes:
+        return windows.handle(f"office/{put(host / name).name}")
+
+    def smb_writes(name: str) -> int:
+        return status(smb.put, name, b"by SMB")
+
+    def it_binds_others_and_not_its_own_machine() -> None:
+        file = new_file("letter")
+        windows.write(file, b"one")
+        windows.share(file, BOTH, WRITING)
+        windows.write(file, b"two")
+        equal([windows.read(file), rival.read(file)], [b"two"] * 2)
+        equal([outcome(rival.write, file), outcome(rival.share, file, WRITING, NOTHING), outcome(rival.share, file, READING, WRITING)], ["ACCESS", "DENIED", "DENIED"])
+        equal(smb_writes("letter"), SHARING_VIOLATION)
+        rival.share(file, READING, NOTHING)
+        windows.unshare(file)
+        equal(smb_writes("letter"), OK)
+
+    def an_smb_open_refuses_it() -> None:
+        file = new_file("taken")
+        with smb.open("taken"):
+            equal([outcome(windows.share, file, READING, WRITING), outcome(windows.share, file, READING, NOTHING)], ["DENIED", "OK"])
+
+    def a_further_request_of_its_owner_replaces_it() -> None:
+        file = new_file("replaced")
+        for denied, expected in ((WRITING, SHARING_VIOLATION), (WRITING, SHARING_VIOLATION), (NOTHING, OK)):
+            windows.share(file, READING, denied)
+            equal(smb_writes("replaced"), expected)
+
+    def an_operator_or_a_reboot_ends_it() -> None:
+        for name in ("closed", "rebooted"):
+            windows.share(new_file(name), BOTH, BOTH)
+        (entry,) = cluster.json("file", "list", "--find", "closed")["opens"]
+        cluster.do("file", "close", entry["open"], "--yes")
+        until("the file is free", lambda: smb_writes("closed") == OK)
+        equal(smb_writes("rebooted"), SHARING_VIOLATION)
+        windows.exchange(call_of(NLM, 4, FREE_ALL, opaque("client") + words(0)))
+        until("the other file is free", lambda: smb_writes("rebooted") == OK)
+
+    def it_outlives_its_node() -> None:
+        nonlocal windows
+        file = new_file("kept")
+        windows.share(file, BOTH, BOTH)
+        for fault in ("stop", "kill"):
+            with cluster.fault(fault, 1):
+                until("the cluster refuses the rival", lambda: smb_writes("kept") == SHARING_VIOLATION)
+            windows = Nfs3(UIDS["alice"])
+            windows.write(file, fault.encode())
+            equal(smb_writes("kept"), SHARING_VIOLATION)
+        windows.unshare(file)
+        equal(smb.get("kept"), b"kill")
+
+    with Cluster() as cluster:
+        cluster.form(3)
+        host = cluster.open_share("office", EXPORTED, "nfs3=true")
+        windows, rival = Nfs3(UIDS["alice"]), Nfs3(UIDS["bob"], cluster.host(2), "127.0.0.21")
+        smb = cluster.connect(2, "office")
+        each(it_binds_others_and_not_its_own_machine, an_smb_open_refuses_it, a_further_request_of_its_owner_replaces_it, an_operator_or_a_reboot_ends_it, it_outlives_its_node)
