@@ -4,8 +4,10 @@
 //! lead out of the share or into `.tenure`, and the access lists of the real place apply.
 
 use std::ffi::CString;
+use std::fs::Metadata;
 use std::os::fd::AsFd;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
 use lease::FileId;
@@ -72,10 +74,19 @@ impl Volume {
         Ok(path_of(self.root_fd()).read_link()?)
     }
 
-    /// The names from the root to an open file, as the kernel has them now. None if the file is outside the share.
+    /// The names from the root to an open file, as the kernel has them now. None if the file is outside the share,
+    /// or has lost the name by which it was opened.
     pub(crate) fn names_on_host(&self, file: impl AsFd) -> Option<Vec<Name>> {
-        let (root, file) = (path_of(self.root_fd()).read_link().ok()?, path_of(&file).read_link().ok()?);
-        file.strip_prefix(&root).ok()?.iter().map(|name| Name::of_host(&CString::new(name.as_bytes()).ok()?, Name::file)).collect()
+        let root = path_of(self.root_fd()).read_link().ok()?;
+        let path = path_of(&file).read_link().ok()?;
+        // The kernel adds these words to a name that is deleted, but a real name may end in them too.
+        let inode_of = |facts: Metadata| (facts.dev(), facts.ino());
+        if path.as_os_str().as_bytes().ends_with(b" (deleted)")
+            && inode_of(path.symlink_metadata().ok()?) != inode_of(path_of(&file).metadata().ok()?)
+        {
+            return None;
+        }
+        path.strip_prefix(&root).ok()?.iter().map(|name| Name::of_host(&CString::new(name.as_bytes()).ok()?, Name::file)).collect()
     }
 }
 

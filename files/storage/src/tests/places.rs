@@ -124,3 +124,19 @@ fn smb_clients_see_a_short_name_for_each_further_spelling_of_a_name() {
     assert_eq!(volume.open_existing(&path(&crate::short_name(spellings[0]).unwrap())).unwrap().id(), ids[0]);
     assert!(top.join(spellings[2]).exists());
 }
+
+#[test]
+fn the_kernels_mark_for_a_deleted_name_is_no_part_of_the_name() {
+    let folder = tempfile::tempdir().unwrap();
+    let (top, volume) = (folder.path(), node(folder.path()));
+    let long = "n".repeat(250);
+    let file = volume.create_new(&path(&long), Kind::File, Attributes::ARCHIVE).unwrap();
+    std::fs::hard_link(top.join(&long), top.join("short")).unwrap();
+    std::fs::remove_file(top.join(&long)).unwrap();
+    assert!(file.is_lost());
+
+    let file = volume.create_new(&path("draft"), Kind::File, Attributes::ARCHIVE).unwrap();
+    std::fs::rename(top.join("draft"), top.join("draft (deleted)")).unwrap();
+    assert!(!file.is_lost());
+    assert_eq!(file.path(), path("draft (deleted)"));
+}
