@@ -142,6 +142,8 @@ def check_a_day_at_the_help_desk() -> None:
         web.look("roles")
         assert viewer.log_on("ann")
         equal(viewer.send("/groups", {"action": "add", "kind": "group", "name": "new"}), 403)
+        # The node does not read a large form of a user who may change nothing.
+        equal(viewer.send("/groups", {"action": "add", "kind": "group", "name": "n" * 20_000}), 400)
         web.log_on("ann")
         for path in ("/", "/nodes?name=n1", "/shares", "/shares?name=plans", "/users?name=ada", "/groups?name=design", "/sessions", "/files", "/changes", "/roles"):
             web.visit(path)

@@ -30,7 +30,10 @@ const COOKIE_START: &str = "__Host-tenure=";
 const COOKIE_RULES: &str = "Path=/; Secure; HttpOnly; SameSite=Lax";
 /// A program may post all members of a group, twice.
 const FORM_BYTES_MAX: usize = 16 << 20;
-const LOGON_BYTES_MAX: usize = 16 << 10;
+/// Whoever may change nothing has only two small forms, to log on and to log off.
+const SMALL_FORM_BYTES_MAX: usize = 16 << 10;
+/// A parsed field takes many times the memory of its text. The largest page has a few hundred.
+const FORM_FIELDS_MAX: usize = 10_000;
 /// How long a page waits for its action. The action itself goes on.
 const ACTION_WITHIN: Duration = Duration::from_secs(120);
 /// How long a browser waits before it asks again at an address that moves to another node.
@@ -114,6 +117,9 @@ fn refuse_foreign(peer: SocketAddr, why: &str) -> Status {
 
 async fn form_in(request: Request, bytes_max: usize) -> Result<Fields, Status> {
     match timeout(SENT_WITHIN, axum::body::to_bytes(request.into_body(), bytes_max)).await {
+        Ok(Ok(bytes)) if bytes.split(|byte| *byte == b'&').nth(FORM_FIELDS_MAX).is_some() => {
+            Err(Status::invalid_argument(format!("The form has more than {FORM_FIELDS_MAX} fields. Nothing was changed.")))
+        }
         Ok(Ok(bytes)) => Ok(Fields::parse(&bytes)),
         Ok(Err(_)) | Err(_) => Err(Status::invalid_argument(format!(
             "The form is incomplete, or has more than {} KiB. Nothing was changed.",
@@ -136,7 +142,7 @@ async fn admit(site: &Site, peer: SocketAddr, request: Request) -> Result<Respon
             return Ok(([(CONTENT_TYPE, "text/css; charset=utf-8")], style).into_response());
         }
         "/favicon.ico" => return Ok(StatusCode::NO_CONTENT.into_response()),
-        "/logon" if is_form => return Ok(log_on(site, peer, &form_in(request, LOGON_BYTES_MAX).await?).await),
+        "/logon" if is_form => return Ok(log_on(site, peer, &form_in(request, SMALL_FORM_BYTES_MAX).await?).await),
         "/logon" => return Ok(shown(StatusCode::OK, logon_page(&html! {}, ""))),
         _ => {}
     }
@@ -157,7 +163,8 @@ async fn admit(site: &Site, peer: SocketAddr, request: Request) -> Result<Respon
         };
         return Ok(framed(&visit, code, &html! {}, &page));
     }
-    let form = form_in(request, FORM_BYTES_MAX).await?;
+    let bytes_max = if visit.may_change() { FORM_BYTES_MAX } else { SMALL_FORM_BYTES_MAX };
+    let form = form_in(request, bytes_max).await?;
     if !logon.has_form_token(form.get("token")) {
         return Err(refuse_foreign(peer, "it lacks the logon's token"));
     } else if form.get("action") == "log-off" {
