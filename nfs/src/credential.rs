@@ -12,6 +12,9 @@ use identity::unix::NOBODY;
 use crate::status::Result;
 use crate::xdr::{Reader, Writer};
 
+/// AUTH_SYS has room for this many groups beside the primary one.
+const FURTHER_GROUPS_MAX: usize = 16;
+
 #[derive(Debug)]
 pub(crate) enum Credential {
     /// The ids that the client claims for its user.
@@ -65,7 +68,10 @@ impl Credential {
         let (_stamp, _machine, uid, gid) = (reader.u32()?, reader.bytes(255)?, reader.u32()?, reader.u32()?);
         // chown(2) takes the highest id for "no change", so a file of that user would stay root's.
         let valid = |id| if id == u32::MAX { NOBODY } else { id };
-        Ok(Credential::Sys { uid: valid(uid), gids: [gid].into_iter().chain(reader.list(16, Reader::u32)?).map(valid).collect() })
+        Ok(Credential::Sys {
+            uid: valid(uid),
+            gids: [gid].into_iter().chain(reader.list(FURTHER_GROUPS_MAX, Reader::u32)?).map(valid).collect(),
+        })
     }
 
     /// Appends the claimed ids as an authsys_parms.
@@ -106,6 +112,12 @@ impl Credential {
     /// The token with which the user acts on a share.
     pub(crate) async fn token_on(&self, share: &Share, client: IpAddr) -> files::Result<Arc<Token>> {
         match self {
+            Credential::Sys { uid, gids } if share.config().export_options(Some(client)).manages_gids => {
+                // The file service adds the host's groups to a full list. So a list that is full
+                // of the primary group gives the user that group and the host's, and no other.
+                let primary = gids.first().copied().unwrap_or(NOBODY);
+                share.nfs_user_at(Some(client), *uid, &[primary; 1 + FURTHER_GROUPS_MAX]).await.map(Arc::new)
+            }
             Credential::Sys { uid, gids } => share.nfs_user_at(Some(client), *uid, gids).await.map(Arc::new),
             Credential::Kerberos { user, .. } => share.kerberos_user_at(client, user).await,
         }

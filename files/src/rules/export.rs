@@ -60,6 +60,8 @@ pub struct ExportOptions {
     anonymous_gid: Option<u32>,
     /// None leaves it to the node's key `nfs.privileged_port`.
     needs_privileged_port: Option<bool>,
+    /// A user's further groups are those that the node knows, and not those that the client sends.
+    pub manages_gids: bool,
 }
 
 /// The options of `/etc/exports` that tune Linux' own server, and grant or refuse nothing here.
@@ -104,7 +106,9 @@ impl UnknownOption {
             Some("xprtsec") => "needs TLS, which the nodes lack: leave it out, and set nfs_security=krb5p to encrypt",
             Some("refer" | "replicas") => "has no equivalent: leave it out, and let clients mount the other server",
             Some("mp" | "mountpoint") => "has no equivalent: leave it out",
-            _ => "is unknown: write ro, rw, root_squash, no_root_squash, all_squash, anonuid=N, anongid=N, secure or insecure",
+            _ => {
+                "is unknown: write ro, rw, root_squash, no_root_squash, all_squash, anonuid=N, anongid=N, manage_gids, secure or insecure"
+            }
         };
         UnknownOption { word: word.to_owned(), advice }
     }
@@ -136,6 +140,7 @@ impl ExportOptions {
                 ("anonuid", uid) => options.anonymous_uid = Some(id(uid)?),
                 ("anongid", gid) => options.anonymous_gid = Some(id(gid)?),
                 ("secure" | "insecure", "") => options.needs_privileged_port = Some(word == "secure"),
+                ("manage_gids", "") => options.manages_gids = true,
                 ("sec", flavors) if flavors.split(':').any(|flavor| flavor == "sys") => {}
                 ("xprtsec", modes) if modes.split(':').any(|mode| mode == "none") => {}
                 // The share's id is the fsid.
@@ -154,7 +159,9 @@ impl ExportOptions {
         let admits_more_ports = self.needs_privileged_port == Some(false) && other.needs_privileged_port != Some(false);
         // A squashed user gets the files of the anonymous one, who may be anybody.
         let lends_ids = squash(self) > squash(other) && (self.uid(0) != NOBODY || self.gid(0) != NOBODY);
-        other.read_only && !self.read_only || squash(self) < squash(other) || lends_ids || has_other_ids || admits_more_ports
+        let has_other_groups = self.manages_gids != other.manages_gids;
+        let writes_more = other.read_only && !self.read_only;
+        writes_more || squash(self) < squash(other) || lends_ids || has_other_ids || has_other_groups || admits_more_ports
     }
 
     /// The uid under which a client's user acts.
@@ -184,6 +191,9 @@ impl fmt::Display for ExportOptions {
         words.extend(self.anonymous_uid.map(|uid| format!("anonuid={uid}")));
         words.extend(self.anonymous_gid.map(|gid| format!("anongid={gid}")));
         words.extend(self.needs_privileged_port.map(|needs| if needs { "secure" } else { "insecure" }.to_owned()));
+        if self.manages_gids {
+            words.push("manage_gids".to_owned());
+        }
         if words.is_empty() { Ok(()) } else { write!(f, "({})", words.join(",")) }
     }
 }

@@ -40,7 +40,13 @@ pub(super) fn add_steps(plan: &mut Plan, share: &Record, old: Option<&ShareSpec>
             (Both { new: None, .. }, _) => {
                 plan.step(Effect::Loss, format!("{share}: machines of {networks} can no longer mount it with NFS"));
             }
-            (_, Some(old)) => add_ports(plan, share, Both { old, new }, clients),
+            (Both { old: Some(before), new: Some(after) }, Some(old)) => {
+                add_ports(plan, share, Both { old, new }, clients);
+                if before.manages_gids != after.manages_gids {
+                    let source = if after.manages_gids { "the node's host" } else { "their client" };
+                    plan.risk(Effect::Gain, format!("{share}: NFS users of {networks} get their further groups from {source}"));
+                }
+            }
             (_, None) => {}
         }
     }
