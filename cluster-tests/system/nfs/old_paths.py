@@ -2,6 +2,7 @@
 
 import errno
 import os
+from unittest import mock
 
 from harness.cluster import DENIED, NETWORK, put
 from harness.guest import GUEST, booted
@@ -63,3 +64,62 @@ def check_an_imported_file_grants_what_it_did() -> None:
         has(cluster.smbclient("home"), DENIED)
         cluster.refused("fsid=7,sec=krb5", "share", "set", "home", f"{NETWORK}(fsid=7,sec=krb5)")
         cluster.do("share", "set", "home", "nfs=*(rw,sync,insecure,fsid=7,nohide,crossmnt)")
+
+
+def check_an_import_follows_the_settings_and_the_folders() -> None:
+    def the_host_decides_on_further_groups() -> None:
+        # The host has the uid 1 in the group 1, and the uid 2 in no such group.
+        os.chown(put(top / "wages", mode=0o640), 0, 1)
+        for options in VERSIONS:
+            read = f"cat {linux.mount(f'10.0.0.1:{top}', options)}/wages"
+            equal(linux.run(f"setpriv --reuid 1 --regid 100 --clear-groups {read}"), "old")
+            has(linux.fails(f"setpriv --reuid 2 --regid 100 --groups 1 {read}"), os.strerror(errno.EACCES))
+
+    def an_inner_export_does_not_split_the_mount() -> None:
+        for number, options in enumerate(VERSIONS):
+            outer = linux.mount(f"10.0.0.1:{top}", options)
+            linux.run(f"echo film > {outer}/{number}; link {outer}/{number} {outer}/media/{number}")
+            equal(linux.run(f"cat {linux.mount(f'10.0.0.2:{top}/media', options)}/{number}").strip(), "film")
+
+    def a_link_leads_to_its_folder() -> None:
+        for options in VERSIONS:
+            equal(linux.run(f"cat {linux.mount(f'10.0.0.1:{link}', options)}/file"), "old")
+
+    with exporting() as cluster, booted() as linux:
+        top = put(cluster.root / "data/media", None).parent
+        (link := cluster.root / "link").symlink_to(put(cluster.root / "real/file").parent)
+        put(cluster.own / "nfs.conf", "[mountd]\nmanage-gids=y\n")
+        exports = put(cluster.own / "exports", "".join(f"{path} 10.0.0.0/24(rw)\n" for path in (top, top / "media", link)))
+        has(cluster.do("import", "exports", exports), "manage-gids", "showmount")
+        each(the_host_decides_on_further_groups, an_inner_export_does_not_split_the_mount, a_link_leads_to_its_folder)
+
+
+def check_ganeshas_exports_grant_what_they_did() -> None:
+    def export(number: int, name: str, clients: str) -> str:
+        return f'EXPORT {{ export_id = {number}; path = "/volumes/{name}"; pseudo = "/old/{name}"; FSAL {{ name = "CEPH"; }} {clients} }}\n'
+
+    with exporting() as cluster, booted() as linux:
+        for name in ("open", "shown", "closed"):
+            put(cluster.root / "volumes" / name / "file", name)
+        config = put(cluster.own / "ganesha.conf", "EXPORT_DEFAULTS { Access_Type = RO; }\n%url rados://.nfs/one/conf\n")
+        stored = export(1, "open", "CLIENT { clients = 10.0.0.*; access_type = RW; }") + export(2, "shown", "protocols = 4;")
+        stored += export(3, "closed", f"CLIENT {{ clients = 10.0.0.{GUEST}; access_type = None; }}")
+        objects = put(cluster.own / "objects/.nfs/one/conf", stored).parents[2]
+        # This program stands in for Ceph's, which is too large for the quick run.
+        rados = put(cluster.own / "bin/rados", f'#!/bin/sh\nexec cat "{objects}/$2/$4/$6"\n')
+        cluster.refused("tenure import ganesha", "import", "exports", config)
+        with mock.patch.dict(os.environ, PATH=f"{rados.parent}:{os.environ['PATH']}"):
+            cluster.refused("--mount", "import", "ganesha", config)
+            cluster.do("import", "ganesha", config, "--mount", cluster.root)
+            imported = cluster.do("export")
+            cluster.do("import", "ganesha", config, "--mount", cluster.root)
+            equal(cluster.do("export"), imported)
+
+        for number, (path, options) in enumerate(zip(("/volumes/open", "/old/open"), VERSIONS, strict=True)):
+            linux.run(f"touch {linux.mount(f'10.0.0.1:{path}', options)}/{number}")
+            equal((cluster.root / f"volumes/open/{number}").stat().st_uid, 2**32 - 2)
+            linux.cannot_mount("10.0.0.1:/old/closed", options)
+        shown = linux.mount("10.0.0.1:/old/shown")
+        equal(linux.run(f"cat {shown}/file"), "shown")
+        has(linux.fails(f"touch {shown}/new"), os.strerror(errno.EROFS))
+        linux.cannot_mount("10.0.0.1:/old/shown", VERSIONS[0])

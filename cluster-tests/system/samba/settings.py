@@ -1,13 +1,17 @@
 """The import of settings and accounts that limit users: each has the same effect on a node, or the import names it."""
 
+import contextlib
 import os
 import shutil
 import subprocess
+from functools import partial
 from pathlib import Path
 from unittest import mock
 
 from harness.cluster import AS_ROOT, Cluster, put
-from harness.host import equal, folder, has, run
+from harness.host import equal, folder, has, run, until
+from harness.raw import Refused
+from harness.raw_nfs3 import Nfs3
 
 USERS = {"ann": 61001, "ben": 61002, "mapped": 61003, "expired": 61004}
 CONFIGURATION = """[global]
@@ -126,6 +130,43 @@ def check_winbindd_may_be_stopped() -> None:
         has(cluster.smbclient("team", user="ann%secret"), "blocks available")
         has(cluster.smbclient("team", user="ben%secret"), "ACCESS_DENIED")
         cluster.fails("has no user 'gone'", "fence", "setup", "--owner", "gone")
+
+
+def check_the_import_of_exports_may_come_first_or_second() -> None:
+    def import_exports(*names: str) -> None:
+        lines = "".join(f"{top / name} 127.0.0.0/8(rw,insecure)\n" for name in names)
+        cluster.do("import", "exports", put(cluster.own / "exports", lines), "--manage-gids=false")
+
+    def nfs_writes(name: str) -> bool:
+        with contextlib.suppress(Refused, OSError):
+            client = Nfs3(USERS["ben"])
+            client.write(client.look_up(client.mount(str(top / name)), "file"))
+            return True
+        return False
+
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        top = cluster.root
+        shares = {"first": "first", "second": "second", "renamed": "early", "moved": "other/moved", "linked": "link"}
+        exported = ("first", "second", "early", "moved", "real")
+        for name in (*exported, "other/moved", "videos"):
+            put(top / name / "file")
+        (top / "link").symlink_to("real")
+        file = samba(top)
+        sections = (f"[{name}]\npath = {top / path}\nread only = yes\nvalid users = ann\n" for name, path in shares.items())
+        file.write_text(file.read_text() + "".join(sections))
+        import_exports("first", "early", "moved", "real")
+        has(cluster.do("import", "samba", file), "mount again")
+        import_exports(*exported)
+        imported = cluster.do("export")
+        cluster.do("import", "samba", file)
+        import_exports(*exported)
+        equal(cluster.do("export"), imported)
+        for name in exported:
+            until(f"NFS clients can write in {name}", partial(nfs_writes, name))
+        for name, path in shares.items():
+            has(cluster.smbclient(name, "get file -; mkdir new", user="ann%secret"), (top / path / "file").read_text(), "DENIED")
+            has(cluster.smbclient(name, user="ben%secret"), "ACCESS_DENIED")
 
 
 def check_a_list_keeps_a_user_who_has_only_a_ticket() -> None:

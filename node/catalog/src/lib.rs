@@ -53,7 +53,7 @@ pub use draft::Draft;
 pub use exports::WORLD;
 pub use idmap::{HostIds, OWN_DOMAIN, id_map};
 pub use keys::{Kind, Type};
-pub use nesting::folder_of;
+pub use nesting::{OF_VOLUME, folder_of};
 pub use purpose::Purpose;
 pub use record::Record;
 pub use retention::snapshots_to_keep;
@@ -62,7 +62,7 @@ pub use snapshots::{Schedule, meets, snapshot_folder};
 pub use suggestion::nearest;
 pub use text::{invisible_character, printable, quoted};
 pub use units::{Capacity, NotAValue, Period, Size, truth};
-pub use values::{dialect, from_hex, hex, network};
+pub use values::{LIST_ITEMS_MAX, dialect, from_hex, hex, network};
 
 /// Why a change was refused, as a sentence for operators. It never has a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

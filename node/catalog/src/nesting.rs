@@ -12,7 +12,7 @@ use super::key::{self, Key};
 use super::{Draft, Kind, Record, Refusal};
 
 /// The keys that a volume has only once.
-const OF_VOLUME: [&Key; 5] =
+pub const OF_VOLUME: [&Key; 5] =
     [key::PERMISSIONS, key::ACL_ATTRIBUTE, key::FOLLOW_SYMLINKS.key(), key::SCALE_OUT.key(), key::SHOW_DOT_FILES.key()];
 
 /// The part of a share's path that is the same for all users.

@@ -22,7 +22,7 @@ use storage::Pattern;
 use super::{Capacity, Kind, Period, Record, Type, exports, key, quoted, truth};
 
 /// The items of one list, and of a SID map or a table of ids.
-pub(super) const LIST_ITEMS_MAX: usize = 1024;
+pub const LIST_ITEMS_MAX: usize = 1024;
 pub(super) const TABLE_ITEMS_MAX: usize = 200_000;
 /// A share's name, a comment, a name in a list or a password, in bytes.
 const TEXT_BYTES_MAX: usize = 1024;

@@ -1,11 +1,17 @@
 //! `tenure import`.
 
+pub(crate) mod existing;
+pub(crate) mod mounts;
+pub(crate) mod names;
+pub(crate) mod networks;
+
 use std::path::PathBuf;
 
 use clap::Subcommand;
 use rpc::proto::v1::change_catalog_request::Change;
 use tenure_common::exit::Failure;
 
+use self::mounts::Mount;
 use super::catalog::{Changing, change_and_print};
 
 /// The subcommands of `tenure import`.
@@ -20,7 +26,7 @@ pub enum Import {
         file: PathBuf,
         /// The mount point of the CephFS or Gluster volume that smbd reaches through a module; repeat it with names for several
         #[arg(long = "mount", value_name = "[NAME=]DIR")]
-        mounts: Vec<super::samba::Mount>,
+        mounts: Vec<Mount>,
         #[command(flatten)]
         how: Changing,
     },
@@ -29,6 +35,20 @@ pub enum Import {
         /// The list of exports; FILE.d/*.exports is read too. Write - for the output of exportfs -v
         #[arg(value_name = "FILE", default_value = "/etc/exports")]
         file: PathBuf,
+        /// Whether the old server takes a user's groups from its own host; by default its nfs.conf says so
+        #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", value_parser = tenure_catalog::truth)]
+        manage_gids: Option<bool>,
+        #[command(flatten)]
+        how: Changing,
+    },
+    /// Add a share for each EXPORT block of NFS-Ganesha, under its old paths
+    Ganesha {
+        /// Ganesha's configuration; what it includes is read too. Write - for standard input
+        #[arg(value_name = "FILE", default_value = "/etc/ganesha/ganesha.conf")]
+        file: PathBuf,
+        /// The mount point of the CephFS or Gluster volume that Ganesha reaches through its FSAL; repeat it with names for several
+        #[arg(long = "mount", value_name = "[NAME=]DIR")]
+        mounts: Vec<Mount>,
         #[command(flatten)]
         how: Changing,
     },
@@ -39,6 +59,7 @@ pub(crate) async fn run(verb: &Import) -> Result<(), Failure> {
     match verb {
         Import::Files(how) => change_and_print(Change::ImportFiles(true), how, false).await,
         Import::Samba { file, mounts, how } => super::samba::import(file, mounts, how).await,
-        Import::Exports { file, how } => super::exports::import(file, how).await,
+        Import::Exports { file, manage_gids, how } => super::exports::import_linux(file, *manage_gids, how).await,
+        Import::Ganesha { file, mounts, how } => super::exports::import_ganesha(file, mounts, how).await,
     }
 }

@@ -1,6 +1,7 @@
 //! The move from Samba and back: `tenure import samba`, `tenure convert samba` and `tenure export samba` (docs/from-samba.md).
 
 mod accounts;
+mod beside_nfs;
 mod config;
 mod hosts;
 mod idmap;
@@ -23,7 +24,6 @@ use files::samba::Direction;
 
 pub(super) use self::import::import;
 pub(super) use self::metadata::convert;
-pub(super) use self::mounts::Mount;
 use tenure_common::exit::Failure;
 
 use super::remote::Remote;

@@ -1,23 +1,61 @@
 //! Turns the clients of an export into a share's networks.
 //!
-//! Linux takes the first rule of the most specific kind that has a client, and a node takes the
-//! smallest network. A machine must never get a rule that allows more than Linux' choice.
+//! The old server takes the first rule that has a machine, and a node takes the smallest network.
+//! A machine must never get a rule that allows more than the old server's choice.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::time::Duration;
 
+use files::{ExportOptions, NfsSecurity};
+use futures::{StreamExt as _, stream};
 use ipnet::IpNet;
-use tenure_catalog::{WORLD, network};
+use tenure_catalog::{LIST_ITEMS_MAX, WORLD, network};
 
-use super::options::{Rights, notes_on_lost_options};
-use super::syntax::Client;
+use super::Export;
+use crate::import::networks::without;
+
+const LOOKED_UP_WITHIN: Duration = Duration::from_secs(10);
+const LOOKUPS_AT_ONCE: usize = 32;
 
 /// The addresses of each host name.
 pub(super) type Addresses = BTreeMap<String, BTreeSet<IpAddr>>;
 
+/// One rule of an export.
+#[derive(Debug, Clone)]
+pub(super) struct Client {
+    /// An address, a network, a host name, a pattern, a netgroup, or `*`.
+    pub(super) name: String,
+    /// A rule whose machines are unknown can have those of the rules with a higher rank.
+    pub(super) rank: usize,
+    pub(super) access: Access,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Access {
+    Granted(Rights),
+    Refused,
+    /// The nodes cannot follow the rule, for this reason.
+    Unknown(String),
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Rights {
+    pub(super) options: ExportOptions,
+    /// The weakest flavor that the client may use.
+    pub(super) security: NfsSecurity,
+    pub(super) has_nfs_3: bool,
+}
+
+impl Rights {
+    pub(super) fn may_allow_more_than(self, other: Rights) -> bool {
+        self.options.may_allow_more_than(other.options) || self.security < other.security
+    }
+}
+
 /// The kinds of clients, in the order in which Linux tries them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Kind {
+pub(super) enum Kind {
     Host,
     Network,
     Wildcard,
@@ -25,9 +63,9 @@ enum Kind {
     World,
 }
 
-fn kind_of(name: &str) -> Kind {
+pub(super) fn kind_of(name: &str) -> Kind {
     match name {
-        "" | "*" | "<world>" => Kind::World,
+        "*" => Kind::World,
         _ if name.starts_with('@') => Kind::Netgroup,
         _ if name.contains(['*', '?', '[']) => Kind::Wildcard,
         _ if name.contains('/') => Kind::Network,
@@ -35,27 +73,47 @@ fn kind_of(name: &str) -> Kind {
     }
 }
 
-pub(super) fn is_host_name(name: &str) -> bool {
+fn is_host_name(name: &str) -> bool {
     // The resolver would take `10.1` for an address, which Linux' server does not.
     kind_of(name) == Kind::Host && network(name).is_none() && name.contains(char::is_alphabetic)
 }
 
+/// The addresses of the host names. A name that no name server knows has none.
+pub(super) async fn look_up<'a>(exports: impl IntoIterator<Item = &'a Export>) -> Addresses {
+    let clients = exports.into_iter().flat_map(|export| &export.clients);
+    let names: BTreeSet<&String> = clients.map(|client| &client.name).filter(|name| is_host_name(name)).collect();
+    let look_up = async |name: &String| {
+        let found = tokio::time::timeout(LOOKED_UP_WITHIN, tokio::net::lookup_host((name.as_str(), 0))).await;
+        let addresses = found.into_iter().flatten().flatten().map(|address| address.ip());
+        (name.clone(), addresses.collect())
+    };
+    stream::iter(names).map(look_up).buffer_unordered(LOOKUPS_AT_ONCE).collect().await
+}
+
 /// A client that a share cannot name, or whose options it cannot follow.
 struct Uncarried<'a> {
-    name: &'a str,
-    kind: Kind,
+    client: &'a Client,
     /// Empty if its machines are unknown.
     networks: Vec<IpNet>,
-    /// None if the nodes cannot follow them.
-    rights: Option<Rights>,
+}
+
+pub(super) fn overlap(one: &IpNet, other: &IpNet) -> bool {
+    one.contains(other) || other.contains(one)
 }
 
 impl Uncarried<'_> {
     /// True if its machines would gain a right through a later rule.
-    fn would_gain_by(&self, kind: Kind, network: &IpNet, rights: Rights) -> bool {
-        let overlaps = |own: &IpNet| network.contains(own) || own.contains(network);
-        let may_be_inside = if self.networks.is_empty() { self.kind < kind } else { self.networks.iter().any(overlaps) };
-        may_be_inside && self.rights.is_none_or(|own| rights.may_allow_more_than(own))
+    fn would_gain_by(&self, later: &Client, network: &IpNet, rights: Rights) -> bool {
+        let may_be_inside = if self.networks.is_empty() {
+            self.client.rank < later.rank
+        } else {
+            self.networks.iter().any(|own| overlap(own, network))
+        };
+        let gains = match self.client.access {
+            Access::Granted(own) => rights.may_allow_more_than(own),
+            Access::Refused | Access::Unknown(_) => true,
+        };
+        may_be_inside && gains
     }
 }
 
@@ -69,53 +127,84 @@ fn networks_of(name: &str, addresses: &Addresses) -> Result<Vec<IpNet>, &'static
             _ => Err("no address is known for that name: write the address, such as 10.0.0.7"),
         },
         (Kind::Network, None) if name.starts_with("gss/") => Err("write a network with sec=, such as 10.0.0.0/24(rw,sec=krb5)"),
-        (Kind::Network, None) => Err("write a network such as 10.0.0.0/24 or 10.0.0.0/255.255.255.0"),
+        (Kind::Network, None) => Err("write a network such as 10.0.0.0/24"),
         (Kind::Wildcard, _) => Err("the nodes match no pattern: write a network, such as 10.0.0.0/24"),
         (Kind::Netgroup, _) => Err("the nodes read no netgroup: write its addresses, or a network such as 10.0.0.0/24"),
     }
 }
 
-/// The networks of an export with their rights. `notes` gets what is lost or may surprise.
-pub(super) fn rules(clients: &[Client], addresses: &Addresses, notes: &mut Vec<String>) -> Vec<(IpNet, Rights)> {
-    let mut in_order: Vec<&Client> = clients.iter().collect();
-    in_order.sort_by_key(|client| kind_of(&client.name));
-    let mut rules: Vec<(IpNet, Rights)> = Vec::new();
-    let mut uncarried: Vec<Uncarried<'_>> = Vec::new();
-    for Client { name, options } in in_order {
-        let kind = kind_of(name);
-        let shown = if name.is_empty() { "*" } else { name };
-        let (networks, rights) = match (networks_of(name, addresses), Rights::of(options)) {
-            (Ok(networks), Ok(rights)) => (networks, rights),
-            (networks, rights) => {
-                notes.extend(networks.as_ref().err().map(|advice| format!("{shown}: {advice}")));
-                notes.extend(rights.as_ref().err().map(|fault| format!("{shown}: {fault}")));
-                uncarried.push(Uncarried { name: shown, kind, networks: networks.unwrap_or_default(), rights: rights.ok() });
-                continue;
-            }
-        };
-        notes.extend(notes_on_lost_options(options));
-        if is_host_name(name) {
-            let found: Vec<String> = networks.iter().map(|network| network.addr().to_string()).collect();
-            notes.push(format!("the name {name}: the share has its present address, {}", found.join(" and ")));
-        }
-        if name.is_empty() && clients.len() > 1 {
-            notes.push(
-                "options after a space hold for all machines, as on Linux: if they are meant for one, remove the space".to_owned(),
-            );
-        }
-        for network in networks {
-            if let Some(stricter) = uncarried.iter().find(|other| other.would_gain_by(kind, &network, rights)) {
-                notes.push(format!("{shown}: it could give {} more than the file does, so correct that first", stricter.name));
-                // The machines of this rule must not fall under a wider one either.
-                uncarried.push(Uncarried { name: shown, kind, networks: vec![network], rights: Some(rights) });
-            } else if let Some((earlier, own)) = rules.iter().find(|(earlier, _)| earlier.contains(&network)) {
-                notes.extend(
-                    (*own != rights).then(|| format!("{shown}: Linux never uses this rule, because {earlier} comes first")),
-                );
-            } else {
-                rules.push((network, rights));
+/// The first rule of each name. Each is compared with all earlier ones, so their number is limited.
+fn distinct<'a>(clients: &'a [Client], notes: &mut Vec<String>) -> Result<Vec<&'a Client>, String> {
+    let mut first_rules = BTreeMap::new();
+    let mut distinct = Vec::new();
+    for client in clients {
+        match first_rules.get(&client.name) {
+            Some(access) if *access == &client.access => {}
+            Some(_) => notes.push(format!("{}: the old server uses only the first rule for these machines", client.name)),
+            None => {
+                first_rules.insert(&client.name, &client.access);
+                distinct.push(client);
             }
         }
     }
-    rules
+    if distinct.len() > LIST_ITEMS_MAX {
+        return Err(format!("it has {} clients, and a share has at most {LIST_ITEMS_MAX}: write networks", distinct.len()));
+    }
+    Ok(distinct)
+}
+
+/// The networks of an export with their rights. `notes` gets what is lost or may surprise.
+pub(super) fn rules(clients: &[Client], addresses: &Addresses, notes: &mut Vec<String>) -> Result<Vec<(IpNet, Rights)>, String> {
+    let mut rules: Vec<(IpNet, Rights)> = Vec::new();
+    let mut refused: Vec<IpNet> = Vec::new();
+    let mut uncarried: Vec<Uncarried<'_>> = Vec::new();
+    for client in distinct(clients, notes)? {
+        let name = &client.name;
+        if let Access::Unknown(fault) = &client.access {
+            notes.push(format!("{name}: {fault}"));
+        }
+        let networks = networks_of(name, addresses).unwrap_or_else(|advice| {
+            notes.push(format!("{name}: {advice}"));
+            Vec::new()
+        });
+        if is_host_name(name) && !networks.is_empty() {
+            let found: Vec<String> = networks.iter().map(|network| network.addr().to_string()).collect();
+            notes.push(format!("the name {name}: the share has its present address, {}", found.join(" and ")));
+        }
+        let rights = match client.access {
+            Access::Granted(rights) if !networks.is_empty() => rights,
+            Access::Refused if !networks.is_empty() => {
+                refused.extend(networks);
+                continue;
+            }
+            Access::Granted(_) | Access::Refused | Access::Unknown(_) => {
+                uncarried.push(Uncarried { client, networks });
+                continue;
+            }
+        };
+        let mut parts = without(networks, &refused);
+        parts.sort();
+        for network in parts {
+            if let Some(stricter) = uncarried.iter().find(|other| other.would_gain_by(client, &network, rights)) {
+                notes
+                    .push(format!("{name}: it could give {} more than the file does, so correct that first", stricter.client.name));
+                // The machines of this rule must not fall under a wider one either.
+                uncarried.push(Uncarried { client, networks: vec![network] });
+            } else if let Some((earlier, own)) = rules.iter().find(|(earlier, _)| earlier.contains(&network)) {
+                if *own != rights {
+                    notes.push(format!(
+                        "{name}: the old server does not use this rule for {network}, because {earlier} comes first"
+                    ));
+                }
+            } else {
+                rules.push((network, rights));
+            }
+            if rules.len() + uncarried.len() > 2 * LIST_ITEMS_MAX {
+                return Err(format!(
+                    "its clients need more than the {LIST_ITEMS_MAX} networks of a share: refuse fewer single machines"
+                ));
+            }
+        }
+    }
+    Ok(rules)
 }

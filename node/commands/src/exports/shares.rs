@@ -1,191 +1,202 @@
 //! Gives each export its share: a name, the old paths, and the keys for its clients.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::ops::Bound;
+use std::path::{Path, PathBuf};
 
-use files::{NfsSecurity, ShareConfig};
-use lease::case;
-use tenure_catalog::{Kind, Record, document, key};
+use files::NfsSecurity;
+use rustix::fs::{StatVfsMountFlags, statvfs};
+use tenure_catalog::{Record, folder_of, key};
 use toml::{Table, Value};
 
-use super::clients::{Addresses, rules};
-use super::options::is_root_of_nfs_4;
-use super::syntax::{Client, Export};
-use super::{Note, Plan};
+use super::Export;
+use super::clients::{Addresses, Client, rules};
+use super::plan::{Plan, Share};
+use crate::import::existing::{Existing, agree_with, keys_of, real_folder};
+use crate::import::names::Names;
 
-/// Leaves room in a share's name for a number.
-const NAME_CHARS_MAX: usize = 60;
-
-#[derive(Debug)]
-pub(super) struct Share {
-    pub(super) name: String,
-    /// The path of the export.
-    pub(super) path: String,
-    pub(super) keys: Table,
+/// What the share of one export depends on besides that export.
+struct Surroundings<'a> {
+    addresses: &'a Addresses,
+    mount_points: &'a BTreeSet<PathBuf>,
+    existing: &'a Existing,
+    /// The folders of all exports.
+    folders: BTreeSet<PathBuf>,
+    /// The shares of an earlier import, by their first path.
+    imported_before: BTreeMap<&'a str, &'a Record>,
+    /// Each path of an export or a share, with the first path of the one that has it.
+    owners: BTreeMap<String, String>,
+    names: Names,
 }
 
-/// The names and paths that the catalog and the file use.
-struct Taken {
-    /// In folded case.
-    names: BTreeSet<String>,
-    /// Each export's path and each `nfs_path`, with the export or the share that has it.
-    paths: BTreeMap<String, String>,
-}
-
-impl Taken {
-    /// A share is also found under its name, so the name must not begin another share's path.
-    fn free_name(&mut self, path: &str) -> String {
-        let usable = |character: char| if character.is_alphanumeric() || " ._-".contains(character) { character } else { '_' };
-        let names: Vec<String> =
-            path.split('/').skip(1).map(|name| name.chars().map(usable).take(NAME_CHARS_MAX).collect()).collect();
-        let last = names.last().filter(|name| !name.is_empty()).map_or("root", String::as_str);
-        let whole: String = names.join("-").chars().take(NAME_CHARS_MAX).collect();
-        let begins_other_path = |name: &str| {
-            let first_name = |other: &String| other.split('/').nth(1).is_some_and(|first| case::same(first, name));
-            path != format!("/{name}") && self.paths.iter().any(|(other, owner)| owner != path && first_name(other))
-        };
-        let is_free = |name: &String| {
-            let is_usable = !name.is_empty() && name.trim() == name && ShareConfig::unreachable_as(name).is_none();
-            is_usable && !self.names.contains(&case::fold(name)) && !begins_other_path(name)
-        };
-        let numbered = (2..u32::MAX).map(|number| format!("{}-{number}", last.trim()));
-        let name = [last.to_owned(), whole].into_iter().chain(numbered).find(is_free).unwrap_or_default();
-        self.names.insert(case::fold(&name));
-        name
+impl Plan {
+    pub(super) fn add(
+        &mut self,
+        exports: Vec<Export>,
+        addresses: &Addresses,
+        mount_points: &BTreeSet<PathBuf>,
+        existing: &Existing,
+    ) {
+        let mut surroundings = Surroundings::of(&exports, addresses, mount_points, existing);
+        for mut export in exports {
+            let path = export.paths[0].clone();
+            match surroundings.share_for(&mut export) {
+                Ok(share) => self.shares.push(share),
+                Err(why) => {
+                    self.note_left_out(&path, why);
+                    if let Some(share) = surroundings.imported_before.get(path.as_str()) {
+                        export.notes.push(format!("its clients: {share} keeps those that it has, so check its key nfs"));
+                    }
+                }
+            }
+            let mut seen = BTreeSet::new();
+            for text in export.notes.iter().filter(|text| seen.insert(*text)) {
+                self.note(&path, text);
+            }
+        }
+        self.find_outer_shares();
     }
+}
+
+impl<'a> Surroundings<'a> {
+    fn of(exports: &[Export], addresses: &'a Addresses, mount_points: &'a BTreeSet<PathBuf>, existing: &'a Existing) -> Self {
+        let mut names = Names::of(&existing.shares);
+        let mut owners = BTreeMap::new();
+        for share in &existing.shares {
+            let paths = share.list(key::NFS_PATH);
+            owners.extend(paths.iter().map(|path| (path.clone(), paths[0].clone())));
+        }
+        // An export's first path goes before the further paths of any other.
+        owners.extend(exports.iter().map(|export| (export.paths[0].clone(), export.paths[0].clone())));
+        for export in exports {
+            names.reserve_paths(&export.paths);
+            for path in &export.paths {
+                owners.entry(path.clone()).or_insert_with(|| export.paths[0].clone());
+            }
+        }
+        let folders = exports.iter().filter_map(|export| export.folder.clone().ok()).collect();
+        let imported_before = existing.shares.iter().filter_map(|share| Some((share.text(key::NFS_PATH)?, share))).collect();
+        Surroundings { addresses, mount_points, existing, folders, imported_before, owners, names }
+    }
+
+    /// The error says why the export is left out.
+    fn share_for(&mut self, export: &mut Export) -> Result<Share, String> {
+        let folder = export.folder.clone()?;
+        let client_keys = keys_for(&export.clients, self.addresses, &mut export.notes)?;
+        let paths = self.own_paths(export);
+        paths.iter().try_for_each(|path| check_path(path))?;
+        self.check_mounts_below(&folder, export.shows_mounts)?;
+        let before = self.imported_before.get(paths[0].as_str());
+        let mut keys = match before {
+            Some(share) => keys_of_imported_share(share, &folder, &mut export.notes)?,
+            None => self.keys_of_new_share(&folder, &mut export.notes)?,
+        };
+        let name = before.map_or_else(|| self.names.take_for(&paths[0]), |share| share.name.clone());
+        let earlier_paths = before.iter().flat_map(|share| share.list(key::NFS_PATH));
+        keys.insert("name".to_owned(), name.clone().into());
+        keys.insert(key::NFS_PATH.name.to_owned(), paths.iter().chain(earlier_paths).cloned().collect::<Vec<_>>().into());
+        keys.extend(client_keys.clone());
+        Ok(Share { name, paths, folder, keys, client_keys, exists: before.is_some(), outer: None })
+    }
+
+    /// The paths of an export that no other has.
+    fn own_paths(&self, export: &mut Export) -> Vec<String> {
+        let first = &export.paths[0];
+        let mut own = Vec::new();
+        let mut seen = BTreeSet::new();
+        for path in export.paths.iter().filter(|path| seen.insert(*path)) {
+            if self.owners.get(path) == Some(first) {
+                own.push(path.clone());
+            } else {
+                export.notes.push(format!("its path {path}, which another export has: mount {first}"));
+            }
+        }
+        own
+    }
+
+    /// A share shows each file system below its folder, under its own rules.
+    fn check_mounts_below(&self, folder: &Path, were_shown: bool) -> Result<(), String> {
+        let mut below = paths_from(self.mount_points, folder).filter(|point| *point != folder);
+        match below.find(|point| !were_shown || paths_from(&self.folders, point).next().is_some()) {
+            Some(point) => Err(format!(
+                "its clients would get more than before on the file system at {}: unmount that, or export only the folders beside it",
+                point.display()
+            )),
+            None => Ok(()),
+        }
+    }
+
+    fn keys_of_new_share(&self, folder: &Path, notes: &mut Vec<String>) -> Result<Table, String> {
+        let mut keys = Table::new();
+        let mut path = folder.to_owned();
+        if let Some((outer, through_outer)) = self.existing.around(folder) {
+            agree_with(&mut keys, &keys_of(outer));
+            path = through_outer;
+        }
+        let path = path.to_str().ok_or("the name of its folder is no UTF-8: rename the folder")?;
+        check_path(path)?;
+        keys.insert(key::PATH.name.to_owned(), path.into());
+        keys.insert(key::PERMISSIONS.name.to_owned(), "unix".into());
+        // The export has let no SMB client in.
+        keys.insert(key::SMB.name.to_owned(), false.into());
+        keys.insert(key::NFS3.name.to_owned(), true.into());
+        if statvfs(folder).is_ok_and(|facts| facts.f_flag.contains(StatVfsMountFlags::RDONLY)) {
+            keys.insert(key::READ_ONLY.name.to_owned(), true.into());
+            notes.push("writing after a remount: its file system is read-only, so the share has read_only=true".to_owned());
+        }
+        Ok(keys)
+    }
+}
+
+/// The paths of a set that are this folder or lie below it.
+fn paths_from<'a>(paths: &'a BTreeSet<PathBuf>, folder: &'a Path) -> impl Iterator<Item = &'a PathBuf> {
+    paths.range::<Path, _>((Bound::Included(folder), Bound::Unbounded)).take_while(move |path| path.starts_with(folder))
 }
 
 /// The keys of a share that an earlier import has made, so that later changes of it stay.
-fn keys_of(share: &Record) -> Table {
-    let set = Kind::Share.keys().iter().filter(|(key, _)| !share.list(key).is_empty());
-    set.map(|(key, of_type)| ((*key).to_owned(), document::value(*of_type, share.list(key)))).collect()
+fn keys_of_imported_share(share: &Record, folder: &Path, notes: &mut Vec<String>) -> Result<Table, String> {
+    if share.text(key::PERMISSIONS) != Some("unix") {
+        return Err(format!(
+            "{share} has that path, and modes do not protect its files: set permissions=unix, or remove its nfs_path"
+        ));
+    }
+    if let Some(own) = folder_of(share).filter(|own| real_folder(own) != folder) {
+        notes.push(format!("its folder {}: {share} has that path already, and keeps {}", folder.display(), own.display()));
+    }
+    Ok(keys_of(share))
 }
 
-fn keys_of_new_share(path: &str) -> Table {
-    // The export has let no SMB client in.
-    let keys = [
-        (key::PATH.name, Value::from(path)),
-        (key::PERMISSIONS.name, "unix".into()),
-        (key::SMB.name, false.into()),
-        (key::NFS3.name, true.into()),
-    ];
-    keys.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
-}
-
-/// The keys that the clients of an export give. None if no client is left.
-fn keys_for(clients: &[Client], addresses: &Addresses, notes: &mut Vec<String>) -> Option<Table> {
-    let rules = rules(clients, addresses, notes);
-    let security = rules.iter().map(|(_, rights)| rights.security).max()?;
-    let level = format!("{security:?}").to_lowercase();
-    if rules.iter().any(|(_, rights)| rights.security < security) {
-        notes.push(format!("the weaker flavors of sec: a share has one level, so all clients need sec={level}"));
-    }
-    if security > NfsSecurity::Sys {
-        notes.push("NFS 3, which has no Kerberos here: mount with vers=4.1".to_owned());
-    }
+/// The keys that the clients of an export give.
+fn keys_for(clients: &[Client], addresses: &Addresses, notes: &mut Vec<String>) -> Result<Table, String> {
+    let rules = rules(clients, addresses, notes)?;
+    let security = rules.iter().map(|(_, rights)| rights.security).max().ok_or("none of its clients can be carried over")?;
     let networks: Vec<String> = rules.iter().map(|(network, rights)| format!("{network}{}", rights.options)).collect();
     let mut keys = Table::new();
     keys.insert(key::NFS.name.to_owned(), networks.into());
     keys.insert(key::NFS_ROOT_SQUASH.name.to_owned(), true.into());
+    let with_nfs_3 = rules.iter().filter(|(_, rights)| rights.has_nfs_3).count();
     if security > NfsSecurity::Sys {
+        let level = format!("{security:?}").to_lowercase();
+        if rules.iter().any(|(_, rights)| rights.security < security) {
+            notes.push(format!("the weaker flavors of sec: a share has one level, so all clients need sec={level}"));
+        }
+        if with_nfs_3 > 0 {
+            notes.push("NFS 3, which has no Kerberos here: mount with vers=4.1".to_owned());
+        }
         keys.insert(key::NFS3.name.to_owned(), false.into());
         keys.insert(key::NFS_SECURITY.name.to_owned(), level.into());
+    } else if with_nfs_3 < rules.len() {
+        if with_nfs_3 > 0 {
+            notes.push("NFS 3, which only some of its clients have: set nfs3=true to give it to all".to_owned());
+        }
+        keys.insert(key::NFS3.name.to_owned(), Value::from(false));
     }
-    Some(keys)
+    Ok(keys)
 }
 
-/// The path under which clients of NFS 4 know an export, if an export above it has `fsid=0`.
-fn path_below(root: Option<&String>, path: &str) -> Option<String> {
-    let below = Path::new(path).strip_prefix(root?).ok()?;
-    Some(format!("/{}", below.display()))
-}
-
-impl Plan {
-    pub(super) fn add(&mut self, exports: Vec<Export>, addresses: &Addresses, mount_points: &[String], existing: &[Record]) {
-        let mut by_path: BTreeMap<String, Vec<Client>> = BTreeMap::new();
-        for Export { path, clients } in exports {
-            by_path.entry(path).or_default().extend(clients);
-        }
-        let is_root = |clients: &[Client]| clients.iter().any(|client| is_root_of_nfs_4(&client.options));
-        let root = by_path.iter().find(|(_, clients)| is_root(clients)).map(|(path, _)| path);
-        let mut taken = Taken { names: existing.iter().map(|share| case::fold(&share.name)).collect(), paths: BTreeMap::new() };
-        let mut imported_before = BTreeMap::new();
-        for share in existing {
-            let own = share.list(key::NFS_PATH);
-            // A further path may be a short one below `fsid=0`, which names another folder in this file.
-            let export = own.first().filter(|path| by_path.contains_key(*path));
-            imported_before.extend(export.map(|path| (path, share)));
-            taken.paths.extend(own.iter().map(|path| (path.clone(), export.unwrap_or(&share.name).clone())));
-        }
-        taken.paths.extend(by_path.keys().map(|path| (path.clone(), path.clone())));
-        for path in by_path.keys() {
-            if let Some(short) = path_below(root, path) {
-                taken.paths.entry(short).or_insert_with(|| path.clone());
-            }
-        }
-        for (path, clients) in &by_path {
-            let mut notes = Vec::new();
-            if is_root(clients) && root != Some(path) {
-                notes.push("fsid=0, because another export has it: mount the whole path".to_owned());
-            }
-            let mut paths = vec![path.clone()];
-            match path_below(root, path) {
-                Some(short) if taken.paths.get(&short) == Some(path) => paths.push(short),
-                Some(short) => notes.push(format!("its path {short} for NFS 4, which another export has: mount the whole path")),
-                None => {}
-            }
-            let before = imported_before.get(path);
-            let obstacle = obstacle_in_path(path)
-                .or_else(|| obstacle_below(path, &by_path, mount_points))
-                .or_else(|| obstacle_in_share(before?));
-            if let Some(mut keys) = self.unless_left_out(path, obstacle, keys_for(clients, addresses, &mut notes)) {
-                let name = before.map_or_else(|| taken.free_name(path), |share| share.name.clone());
-                paths.extend(before.iter().flat_map(|share| share.list(key::NFS_PATH)).cloned());
-                keys.insert("name".to_owned(), name.clone().into());
-                keys.insert(key::NFS_PATH.name.to_owned(), paths.into());
-                let base = before.map_or_else(|| keys_of_new_share(path), |share| keys_of(share));
-                self.shares.push(Share { name, path: path.clone(), keys: base.into_iter().chain(keys).collect() });
-            } else if let Some(share) = before {
-                notes.push(format!("its clients: {share} keeps those that it has, so check its key nfs"));
-            }
-            let mut seen = BTreeSet::new();
-            notes.retain(|text| seen.insert(text.clone()));
-            self.not_carried.extend(notes.into_iter().map(|text| Note { export: path.clone(), text }));
-        }
+fn check_path(path: &str) -> Result<(), String> {
+    if path.contains([',', ';']) || path.contains("%U") || path.contains("%D") {
+        return Err("a comma, a semicolon, %U or %D would mean something else in a share's keys: rename the folder".to_owned());
     }
-
-    /// Returns the keys, or notes why the export is left out.
-    fn unless_left_out(&mut self, path: &str, obstacle: Option<String>, keys: Option<Table>) -> Option<Table> {
-        if obstacle.is_none() && keys.is_some() {
-            return keys;
-        }
-        let text = obstacle.unwrap_or_else(|| "none of its clients can be carried over".to_owned());
-        self.left_out.push(Note { export: path.to_owned(), text });
-        None
-    }
-}
-
-fn obstacle_in_path(path: &str) -> Option<String> {
-    let is_ambiguous = path.contains([',', ';']) || path.contains("%U") || path.contains("%D");
-    is_ambiguous.then(|| "a comma, a semicolon, %U or %D would mean something else in a share's keys: rename the folder".to_owned())
-}
-
-/// A share shows each file system below its folder, under its own rules. Linux does that only with
-/// `crossmnt`, and only for a file system without an export of its own.
-fn obstacle_below(path: &str, exports: &BTreeMap<String, Vec<Client>>, mount_points: &[String]) -> Option<String> {
-    let has_crossmnt =
-        |client: &Client| client.options.iter().rfind(|word| word.ends_with("crossmnt")).is_some_and(|word| word == "crossmnt");
-    let crosses = exports.get(path)?.iter().all(has_crossmnt);
-    let has_export = |point: &str| exports.keys().any(|export| Path::new(export).starts_with(point));
-    let mut below = mount_points.iter().filter(|point| *point != path && Path::new(point).starts_with(path));
-    let point = below.find(|point| !crosses || has_export(point))?;
-    Some(format!(
-        "its clients would get more than before on the file system at {point}: unmount that, or export only the folders beside it"
-    ))
-}
-
-fn obstacle_in_share(share: &Record) -> Option<String> {
-    let ignores_modes = share.text(key::PERMISSIONS) != Some("unix");
-    ignores_modes
-        .then(|| format!("{share} has that path, and modes do not protect its files: set permissions=unix, or remove its nfs_path"))
+    Ok(())
 }

@@ -1,15 +1,55 @@
 use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::{Path, PathBuf};
 
 use tenure_catalog::{Kind, Record};
 
-use super::{Plan, syntax};
+use super::Export;
+use super::clients::Addresses;
+use super::linux::settings::Settings;
+use super::linux::{self, syntax};
+use super::plan::Plan;
+use crate::import::existing::Existing;
+
+pub(super) fn addresses() -> Addresses {
+    [("web.example.net".to_owned(), BTreeSet::from([[10, 0, 0, 7].into()]))].into()
+}
+
+/// The plan on a machine that has mounts at `/tank` and `/tank/private`.
+pub(super) fn completed(mut plan: Plan, exports: Vec<Export>, existing: &[Record]) -> Plan {
+    let mount_points = ["/", "/tank", "/tank/private"].map(PathBuf::from).into();
+    plan.add(exports, &addresses(), &mount_points, &Existing::of(existing.to_vec()));
+    plan.note_nested_shares();
+    plan
+}
 
 fn plan_beside(text: &str, existing: &[Record]) -> Plan {
     let mut plan = Plan::default();
-    let exports = syntax::read(text, "exports", &mut plan.left_out);
-    let addresses = [("web.example.net".to_owned(), BTreeSet::from([[10, 0, 0, 7].into()]))].into();
-    plan.add(exports, &addresses, &["/".to_owned(), "/tank".to_owned(), "/tank/private".to_owned()], existing);
-    plan
+    let lines = syntax::read(text, "exports", &mut plan);
+    completed(plan, linux::exports_of(lines, &Settings::default()), existing)
+}
+
+/// A folder with these files, which everybody may pass.
+pub(super) fn folder_with(files: &[(&str, &str)]) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        let file = folder.path().join(name);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(&file, text).unwrap();
+        for above in file.ancestors().skip(1).take_while(|above| above.starts_with(&folder)) {
+            fs::set_permissions(above, fs::Permissions::from_mode(0o755)).unwrap();
+        }
+    }
+    folder
+}
+
+/// The plan for one export on a server that has these files beside its list.
+fn plan_with_settings(files: &[(&str, &str)], manage_gids: Option<bool>) -> Plan {
+    let folder = folder_with(&[files, &[("exports", "/srv 10.0.0.7(rw,insecure)")]].concat());
+    let mut plan = Plan::default();
+    let exports = linux::read(&folder.path().join("exports"), manage_gids, &mut plan).unwrap();
+    completed(plan, exports, &[])
 }
 
 fn plan(text: &str) -> Plan {
@@ -17,10 +57,10 @@ fn plan(text: &str) -> Plan {
 }
 
 /// The items of a list in each share.
-fn lists(plan: &Plan, key: &str) -> Vec<String> {
+pub(super) fn lists(plan: &Plan, key: &str) -> Vec<String> {
     let items =
         |list: &toml::Value| list.as_array().unwrap().iter().map(|item| item.as_str().unwrap()).collect::<Vec<_>>().join(" ");
-    plan.shares.iter().map(|share| items(&share.keys[key])).collect()
+    plan.needed_shares().map(|share| items(&share.keys[key])).collect()
 }
 
 fn networks(clients: &str) -> String {
@@ -133,4 +173,116 @@ fn an_export_is_left_out_if_its_share_would_open_a_file_system_below_it() {
 fn an_export_is_left_out_if_its_share_ignores_modes() {
     let share = Record::new(Kind::Share, "work").with("path", "/srv/work").with("nfs_path", "/srv/work");
     assert!(plan_beside("/srv/work *(rw)", &[share]).shares.is_empty());
+}
+
+#[test]
+fn each_flavor_keeps_its_own_options() {
+    let all = |clients: &str| lists(&plan(&format!("/srv {clients}")), "nfs").concat();
+    assert_eq!(all("10.0.0.7(sec=sys,rw,sec=krb5,rw,insecure)"), "10.0.0.7/32(secure)");
+    assert_eq!(all("10.0.0.7(insecure,sec=sys,rw,sec=krb5,rw)"), "10.0.0.7/32(insecure)");
+    assert_eq!(all("10.0.0.7(sec=sys,ro,sec=krb5,rw,sec=sys)"), "10.0.0.7/32(ro,secure)");
+    assert_eq!(all("10.0.0.7(sec=sys,ro,sec=krb5,rw,sec=sys,rw)"), "10.0.0.7/32(secure)");
+    assert_eq!(all("10.0.0.7(sec=none,ro,sec=sys,rw)"), "10.0.0.7/32(secure)");
+    assert_eq!(all("-sec=sys 10.0.0.7(insecure)"), "10.0.0.7/32(ro,secure)");
+    assert_eq!(all("10.0.0.7(sec=sys,rw,sec=krb5,all_squash,anonuid=0)"), "");
+}
+
+#[test]
+fn manage_gids_is_found_wherever_linux_has_it() {
+    let on = ("nfs.conf", "[mountd]\nmanage-gids=y\n");
+    let older = ("default/nfs-kernel-server", "RPCMOUNTDOPTS=\"--manage-gids\"\n");
+    let cases: [(&[(&str, &str)], bool); 11] = [
+        (&[on], true),
+        (&[("nfs.conf", "\u{feff}[ MountD ]\r\n\r\n Manage-Gids = 'Yes' # as on Debian\r\n")], true),
+        (&[("nfs.conf", "[mountd]\n# manage-gids=y\n[statd]\nmanage-gids=y\n")], false),
+        (&[("nfs.conf", "[exportd]\nmanage-gids=1")], true),
+        (&[("nfs.conf", "[mountd]\ninclude = -missing\ninclude = more"), ("more", "manage-gids=t")], true),
+        (&[("nfs.conf", "[environment]\nGIDS=y\n[mountd]\nmanage-gids=$GIDS")], true),
+        (&[on, ("nfs.conf.d/local.conf", "[mountd]\nmanage-gids=n"), ("nfs.conf.d/old.bak", on.1)], false),
+        (&[("nfs.conf.d/9.conf", "[mountd]\nmanage-gids=n"), ("nfs.conf.d/10.conf", on.1)], true),
+        (&[older], true),
+        (&[older, ("nfs.conf", "[mountd]\nmanage-gids=n")], false),
+        (&[("sysconfig/nfs", "RPCMOUNTDOPTS='-g'\nRPCMOUNTDOPTS=\"${RPCMOUNTDOPTS} -p 892\"")], true),
+    ];
+    for (files, is_on) in cases {
+        let plan = plan_with_settings(files, None);
+        assert_eq!(lists(&plan, "nfs").concat().contains("manage_gids"), is_on, "{files:?}");
+        assert_eq!(plan.notes_for_people().contains("manage-gids"), is_on, "{files:?}");
+    }
+    assert_eq!(lists(&plan_with_settings(&[on], Some(false)), "nfs"), ["10.0.0.7/32(insecure)"]);
+    assert_eq!(lists(&plan_with_settings(&[], Some(true)), "nfs"), ["10.0.0.7/32(insecure,manage_gids)"]);
+}
+
+#[test]
+fn a_list_from_another_machine_says_that_its_settings_are_unknown() {
+    let mut plan = Plan::default();
+    assert_eq!(Settings::for_exports(Path::new("-"), None, &mut plan), Ok(Settings::default()));
+    assert!(plan.notes_for_people().contains("pass --manage-gids"));
+}
+
+#[test]
+fn the_other_settings_of_the_server_are_followed_or_named() {
+    for file in [("nfs.conf", "[nfsd]\nvers3=n"), ("default/nfs-kernel-server", "RPCMOUNTDOPTS=\"-N 2 -N 3\"")] {
+        assert_eq!(plan_with_settings(&[file], None).shares[0].keys["nfs3"].as_bool(), Some(false));
+    }
+    let root = folder_with(&[("srv/file", "")]);
+    let plan = plan_with_settings(&[("nfs.conf", &format!("[exports]\nrootdir={}", root.path().display()))], None);
+    assert_eq!(plan.shares[0].folder, root.path().canonicalize().unwrap().join("srv"));
+    assert_eq!(lists(&plan, "nfs_path"), ["/srv"]);
+    let notes = plan_with_settings(&[("nfs.conf", "[nfsd]\nhost=10.0.0.1"), ("hosts.deny", "ALL: ALL")], None).notes_for_people();
+    assert!(notes.contains("host=10.0.0.1") && notes.contains("hosts.deny"), "{notes}");
+}
+
+#[test]
+fn lines_that_lead_to_one_folder_through_a_link_give_one_share() {
+    let folder = folder_with(&[("real/file", "")]);
+    let top = folder.path().canonicalize().unwrap();
+    symlink("real", top.join("link")).unwrap();
+    let top = top.display();
+    let plan = plan(&format!("{top}/link 10.0.0.0/24(rw)\n{top}/real 10.0.0.7(ro)"));
+    assert_eq!(lists(&plan, "nfs"), ["10.0.0.7/32(ro,secure) 10.0.0.0/24(secure)"]);
+    assert_eq!(lists(&plan, "nfs_path"), [format!("{top}/link {top}/real")]);
+    assert_eq!(plan.shares[0].keys["path"].as_str(), Some(&*format!("{top}/real")));
+
+    let of_samba = Record::new(Kind::Share, "real").with("path", format!("{top}/link")).with("follow_symlinks", true);
+    let keys = &plan_beside(&format!("{top}/real *"), &[of_samba]).shares[0].keys;
+    assert_eq!(keys["path"].as_str(), Some(&*format!("{top}/link")));
+    assert_eq!(keys["follow_symlinks"].as_bool(), Some(true));
+}
+
+#[test]
+fn an_export_that_adds_nothing_to_the_one_around_it_gets_no_share() {
+    let folder = folder_with(&[("data/media/file", "")]);
+    let top = folder.path().canonicalize().unwrap().join("data");
+    let text = |inner: &str| format!("{0} 10.0.0.0/24(rw)\n{0}/media 10.0.0.0/24({inner})", top.display());
+    let mut alike = plan(&text("rw,sync"));
+    assert_eq!(alike.needed_shares().count(), 1);
+    assert!(alike.leave_out("share 'data' cannot be used"));
+    assert_eq!(alike.needed_shares().map(|share| &share.name).collect::<Vec<_>>(), ["media"]);
+
+    let differing = plan(&text("ro"));
+    assert_eq!(differing.needed_shares().count(), 2);
+    assert!(differing.notes_for_people().contains("renames and hard links"));
+
+    let earlier = Record::new(Kind::Share, "media").with("permissions", "unix").with("nfs_path", top.join("media").display());
+    assert_eq!(plan_beside(&text("rw"), &[earlier]).needed_shares().count(), 2);
+
+    fs::set_permissions(&top, fs::Permissions::from_mode(0o750)).unwrap();
+    assert_eq!(plan(&text("rw")).needed_shares().count(), 2);
+}
+
+#[test]
+fn long_lists_are_planned_without_comparing_each_line_with_all_others() {
+    let lines = |line: fn(usize) -> String| (0..20_000).map(line).collect::<Vec<_>>().join("\n");
+    let same_names = plan(&lines(|number| format!("/{}/{number}/home *", "x".repeat(60))));
+    assert_eq!(same_names.shares.iter().map(|share| &share.name).collect::<BTreeSet<_>>().len(), 20_000);
+    let many_clients = plan(&lines(|number| format!("/srv 10.0.{}.{}", number / 256, number % 256)));
+    assert!(many_clients.notes_for_people().contains("20000 clients"));
+}
+
+#[test]
+fn a_file_of_ganesha_is_sent_to_its_own_import() {
+    let folder = folder_with(&[("exports", "# ours\nExport{\n Path = /srv;\n}\n")]);
+    let refusal = linux::read(&folder.path().join("exports"), None, &mut Plan::default()).unwrap_err();
+    assert!(refusal.to_string().contains("tenure import ganesha"), "{refusal}");
 }

@@ -4,26 +4,13 @@ use ipnet::IpNet;
 use tenure_catalog::network;
 
 use super::config::Parameters;
+use crate::import::networks::without;
 
 const ALL: [&str; 2] = ["0.0.0.0/0", "::/0"];
 const LOOPBACK: [&str; 2] = ["127.0.0.1/32", "::1/128"];
 
 fn nets(texts: [&str; 2]) -> Vec<IpNet> {
     texts.into_iter().filter_map(network).collect()
-}
-
-fn without(all: Vec<IpNet>, others: &[IpNet]) -> Vec<IpNet> {
-    let (mut left, mut open) = (Vec::new(), all);
-    while let Some(net) = open.pop() {
-        if others.iter().any(|other| other.contains(&net)) {
-            continue;
-        }
-        match net.subnets(net.prefix_len() + 1) {
-            Ok(halves) if others.iter().any(|other| net.contains(other)) => open.extend(halves),
-            Ok(_) | Err(_) => left.push(net),
-        }
-    }
-    left
 }
 
 /// The networks that a list matches. A host name is left out if that admits nobody more, and is an error otherwise.

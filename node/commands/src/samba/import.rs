@@ -13,13 +13,15 @@ use tenure_common::output::{self, Report, printable};
 use toml::{Table, Value};
 
 use super::accounts::Accounts;
+use super::beside_nfs::NfsShares;
 use super::config::{Config, Section, run, sections};
 use super::idmap::Carried;
-use super::mounts::Mount;
 use super::parameters::not_carried;
 use super::share::Share;
 use super::{member, server, usershares};
 use crate::catalog::{Changed, Changing, change};
+use crate::import::existing::Existing;
+use crate::import::mounts::Mount;
 
 const UNCHANGED: &str = ". Nothing was changed";
 
@@ -124,11 +126,11 @@ impl Plan {
         self.not_carried.extend(notes.into_iter().map(|text| Note { section: section.to_owned(), text }));
     }
 
-    fn document(&self, (users, groups): &(Vec<Value>, Vec<Value>)) -> Change {
+    fn document(&self, (users, groups): &(Vec<Value>, Vec<Value>), shares: Vec<Table>) -> Change {
         let parts = [
             (document::PARTIAL, Value::from(true)),
             ("server", self.server.clone().into()),
-            ("share", self.shares.clone().into()),
+            ("share", shares.into()),
             ("user", users.clone().into()),
             ("group", groups.clone().into()),
         ];
@@ -232,15 +234,21 @@ pub(crate) async fn import(file: &Path, mounts: &[Mount], how: &Changing) -> Res
     let mut plan = Plan::of(&config, &mut accounts, &limited, mounts);
     plan.note("global", notes);
     let records = accounts.records().map_err(Failure::Refused)?;
+    let existing = Existing::read(&how.remote).await?;
+    let nfs_shares = NfsShares::of(&existing);
     let warnings =
         if config.of(&Section::new()).is_in_domain() { plan.add_membership(&file, &config, how).await? } else { Vec::new() };
     let mut changed = loop {
-        match change(plan.document(&records), how, true).await {
+        let (shares, renamings) = nfs_shares.merged_with(&plan.shares);
+        match change(plan.document(&records, shares), how, true).await {
             Err(Failure::Refused(why) | Failure::Usage(why)) if plan.leave_out(&why) => {}
             Err(failure) if plan.account.is_some() && !how.dry_run => {
                 return Err(failure.with(". Only the computer account is taken over"));
             }
-            changed => break changed?,
+            changed => {
+                plan.not_carried.extend(renamings);
+                break changed?;
+            }
         }
     };
     changed.warnings.extend(warnings);

@@ -11,9 +11,9 @@ use toml::{Table, Value};
 use super::accounts::Accounts;
 use super::config::Parameters;
 use super::logons::entry_on_host;
-use super::mounts::{self, Mount};
 use super::versions::{self, NOT_IN_PATTERNS};
-use super::{hosts, parameters, server};
+use super::{hosts, mounts, parameters, server};
+use crate::import::mounts::Mount;
 
 const NOBODY: &str = "S-1-0-0";
 const ANONYMOUS: &str = "S-1-5-7";

@@ -1,9 +1,13 @@
 //! Configurations of Samba as records. `testparm` reads them, so the tests need Samba, which CI installs.
 
+use tenure_catalog::{Kind, Record};
+
 use super::accounts::Accounts;
+use super::beside_nfs::NfsShares;
 use super::config::Config;
 use super::idmap::{Carried, Sources};
 use super::import::Plan;
+use crate::import::existing::Existing;
 
 fn plan(text: &str) -> Option<Plan> {
     let file = tempfile::NamedTempFile::new().unwrap();
@@ -157,4 +161,37 @@ fn the_id_map_keeps_the_numbers_or_says_why_not() {
         assert_eq!((&*items.join(", "), notes.is_empty()), (record, note.is_empty()), "{lines}: {notes:?}");
         assert!(notes.concat().contains(note), "{lines}: {notes:?}");
     }
+}
+
+fn merged(existing: Vec<Record>, share: &str) -> Vec<toml::Table> {
+    NfsShares::of(&Existing::of(existing)).merged_with(&[share.parse().unwrap()]).0
+}
+
+fn nfs_share(name: &str, path: &str) -> Record {
+    Record::new(Kind::Share, name).with("id", 1001).with("path", path).with("nfs_path", path).with("nfs", "10.0.0.0/24")
+}
+
+#[test]
+fn an_nfs_share_gives_up_its_name_and_keeps_its_clients() {
+    let existing = vec![nfs_share("Photos", "/srv/photos").with("smb", false), nfs_share("other", "/srv/other").with("smb", false)];
+    let shares = merged(existing, "name = 'photos'\npath = '/srv/photos'\nfollow_symlinks = true\nallow = ['ann']");
+    let moved = "name = 'srv-photos'\npath = '/srv/photos'\nnfs_path = ['/srv/photos']\nnfs = ['10.0.0.0/24']\nsmb = false\nfollow_symlinks = true";
+    assert_eq!(shares[1..], [moved.parse().unwrap()]);
+    assert!(!shares[0].contains_key("nfs"));
+}
+
+#[test]
+fn all_nfs_shares_of_a_volume_agree_with_a_share_of_samba_in_it() {
+    let existing =
+        [("data", "/srv/data"), ("films", "/srv/data/films")].map(|(name, path)| nfs_share(name, path).with("smb", false));
+    let shares = merged(existing.into(), "name = 'homes'\npath = '/srv/data/homes/%U'\nshow_dot_files = true");
+    assert_eq!(shares.iter().filter(|share| share.contains_key("show_dot_files")).count(), 3);
+    assert_eq!(shares[0]["path"].as_str(), Some("/srv/data/homes/%U"));
+}
+
+#[test]
+fn a_second_import_keeps_the_nfs_clients_of_a_share_unless_its_folder_changes() {
+    let keeps_nfs =
+        |path: &str| merged(vec![nfs_share("one", "/srv/one")], &format!("name = 'one'\npath = '{path}'"))[0].contains_key("nfs");
+    assert!(keeps_nfs("/srv/one") && !keeps_nfs("/srv/two"));
 }

@@ -2,26 +2,34 @@
 
 use tenure_catalog::quoted;
 
-use super::Note;
+use crate::exports::plan::Plan;
+use crate::exports::tidy_path;
 
-/// One line.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Export {
+#[derive(Debug)]
+pub(in crate::exports) struct Line {
     pub(super) path: String,
-    pub(super) clients: Vec<Client>,
+    pub(super) entries: Vec<Entry>,
 }
 
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Client {
+/// One client of a line.
+#[derive(Debug)]
+pub(super) struct Entry {
     /// Empty for options without a name, which hold for all machines.
     pub(super) name: String,
-    /// The line's default options, and then the client's own.
+    /// The options that the line has for all its clients.
+    pub(super) defaults: Vec<String>,
     pub(super) options: Vec<String>,
+}
+
+impl Entry {
+    pub(super) fn all_options(&self) -> impl DoubleEndedIterator<Item = &String> {
+        self.defaults.iter().chain(&self.options)
+    }
 }
 
 /// A line together with its continuations.
 #[derive(Debug, Default)]
-struct Line {
+struct WholeLine {
     number: usize,
     words: Vec<String>,
     word: String,
@@ -31,7 +39,7 @@ struct Line {
     slip: Option<&'static str>,
 }
 
-impl Line {
+impl WholeLine {
     fn end_word(&mut self) {
         if !self.word.is_empty() {
             self.words.push(std::mem::take(&mut self.word));
@@ -67,7 +75,7 @@ impl Line {
 }
 
 /// Replaces each backslash with three octal digits by its byte.
-pub(super) fn unescaped(word: &str) -> String {
+fn unescaped(word: &str) -> String {
     let mut bytes = Vec::new();
     let mut rest = word.as_bytes();
     while let [first, after @ ..] = rest {
@@ -93,17 +101,17 @@ fn with_quoted_path(line: &str, next: Option<&str>) -> String {
     if is_printed && is_bare { format!("\"{}\"{client}", path.trim_end()) } else { line.to_owned() }
 }
 
-fn lines_of(text: &str) -> Vec<Line> {
+fn lines_of(text: &str) -> Vec<WholeLine> {
     let text = text.replace("\r\n", "\n");
     let texts: Vec<&str> = text.split(['\n', '\r']).collect();
-    let mut lines: Vec<Line> = Vec::new();
+    let mut lines: Vec<WholeLine> = Vec::new();
     let mut is_continued = false;
     for (index, text) in texts.iter().enumerate() {
         // exportfs puts the client of a long path on the next line.
         let is_indented_client = text.starts_with(char::is_whitespace) && !text.trim_start().starts_with(['/', '"']);
         let follows_path = lines.last().is_some_and(|line| line.words.len() == 1);
         if !(is_continued || is_indented_client && follows_path) {
-            lines.push(Line { number: index + 1, ..Line::default() });
+            lines.push(WholeLine { number: index + 1, ..WholeLine::default() });
         }
         if let Some(line) = lines.last_mut()
             && !is_continued
@@ -125,7 +133,7 @@ fn options_in(text: &str) -> Vec<String> {
     text.split(',').filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
 
-fn clients_in(words: &[String]) -> Vec<Client> {
+fn entries_in(words: &[String]) -> Vec<Entry> {
     let mut defaults: Vec<String> = Vec::new();
     let mut clients = Vec::new();
     for word in words {
@@ -136,22 +144,22 @@ fn clients_in(words: &[String]) -> Vec<Client> {
         // A stray comma between two clients must not become a rule for all machines.
         let word = word.trim_matches(',');
         let (name, options) = word.split_once('(').unwrap_or((word, ""));
-        // On Linux, a flavor in the defaults keeps the limits that it has there. Its repetition tells
-        // the reader of the options so.
-        let flavor = defaults.iter().rfind(|option| option.starts_with("sec=")).cloned();
-        let options = [defaults.clone(), Vec::from_iter(flavor), options_in(options.trim_end_matches(')'))].concat();
         if !word.is_empty() {
-            clients.push(Client { name: name.to_owned(), options });
+            clients.push(Entry {
+                name: name.to_owned(),
+                defaults: defaults.clone(),
+                options: options_in(options.trim_end_matches(')')),
+            });
         }
     }
     if clients.is_empty() {
-        clients.push(Client { name: "*".to_owned(), options: defaults });
+        clients.push(Entry { name: "*".to_owned(), defaults, options: Vec::new() });
     }
     clients
 }
 
 /// The exports of a file. A line that is none gets a note.
-pub(super) fn read(text: &str, file: &str, left_out: &mut Vec<Note>) -> Vec<Export> {
+pub(in crate::exports) fn read(text: &str, file: &str, plan: &mut Plan) -> Vec<Line> {
     let mut exports = Vec::new();
     for mut line in lines_of(text) {
         line.end_word();
@@ -161,14 +169,13 @@ pub(super) fn read(text: &str, file: &str, left_out: &mut Vec<Note>) -> Vec<Expo
         } else if let Some(slip) = line.slip {
             slip.to_owned()
         } else if path.starts_with('/') {
-            let names: Vec<String> = path.split('/').filter(|name| !name.is_empty() && *name != ".").map(unescaped).collect();
-            exports.push(Export { path: format!("/{}", names.join("/")), clients: clients_in(clients) });
+            exports.push(Line { path: tidy_path(&unescaped(path)), entries: entries_in(clients) });
             continue;
         } else {
             format!("{} is no absolute path", quoted(path))
         };
         let text = format!("{fault}: write a line such as /srv/media 10.0.0.0/24(rw)");
-        left_out.push(Note { export: format!("line {} of {file}", line.number), text });
+        plan.note_left_out(format!("line {} of {file}", line.number), text);
     }
     exports
 }
