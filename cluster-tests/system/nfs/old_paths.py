@@ -92,6 +92,7 @@ def check_an_import_follows_the_settings_and_the_folders() -> None:
         exports = put(cluster.own / "exports", "".join(f"{path} 10.0.0.0/24(rw)\n" for path in (top, top / "media", link)))
         has(cluster.do("import", "exports", exports), "manage-gids", "showmount")
         each(the_host_decides_on_further_groups, an_inner_export_does_not_split_the_mount, a_link_leads_to_its_folder)
+        has(cluster.tenure("import", "exports", exports, "--manage-gids=false", agrees=False).stderr, "further groups from their client")
 
 
 def check_ganeshas_exports_grant_what_they_did() -> None:

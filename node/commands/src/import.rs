@@ -35,7 +35,7 @@ pub enum Import {
         /// The list of exports; FILE.d/*.exports is read too. Write - for the output of exportfs -v
         #[arg(value_name = "FILE", default_value = "/etc/exports")]
         file: PathBuf,
-        /// Whether the old server takes a user's groups from its own host; by default its nfs.conf says so
+        /// Whether the old server takes users' groups from its host; by default as in nfs.conf
         #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", value_parser = tenure_catalog::truth)]
         manage_gids: Option<bool>,
         #[command(flatten)]
@@ -46,7 +46,8 @@ pub enum Import {
         /// Ganesha's configuration; what it includes is read too. Write - for standard input
         #[arg(value_name = "FILE", default_value = "/etc/ganesha/ganesha.conf")]
         file: PathBuf,
-        /// The mount point of the CephFS or Gluster volume that Ganesha reaches through its FSAL; repeat it with names for several
+        /// The mount point of the CephFS or Gluster volume of an FSAL; repeat it with names for
+        /// several
         #[arg(long = "mount", value_name = "[NAME=]DIR")]
         mounts: Vec<Mount>,
         #[command(flatten)]

@@ -74,12 +74,12 @@ impl Volume {
         Ok(path_of(self.root_fd()).read_link()?)
     }
 
-    /// The names from the root to an open file, as the kernel has them now. None if the file is outside the share,
-    /// or has lost the name by which it was opened.
+    /// The names from the root to an open file, as the kernel has them now. None if the file is
+    /// outside the share, or has lost the name by which it was opened.
     pub(crate) fn names_on_host(&self, file: impl AsFd) -> Option<Vec<Name>> {
         let root = path_of(self.root_fd()).read_link().ok()?;
         let path = path_of(&file).read_link().ok()?;
-        // The kernel adds these words to a name that is deleted, but a real name may end in them too.
+        // The kernel adds this ending to a deleted name, but a real name may have it too.
         let inode_of = |facts: Metadata| (facts.dev(), facts.ino());
         if path.as_os_str().as_bytes().ends_with(b" (deleted)")
             && inode_of(path.symlink_metadata().ok()?) != inode_of(path_of(&file).metadata().ok()?)

@@ -1,4 +1,4 @@
-//! The shares that the catalog has before an import, and what they demand of a share in their folder.
+//! The catalog's shares before an import, and what they demand of a new share in their folder.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ pub(crate) struct Existing {
     by_folder: BTreeMap<PathBuf, usize>,
 }
 
-/// A path without symbolic links. One that leads nowhere stays, so that the cluster names the fault.
+/// Resolves symbolic links. A path that leads nowhere stays, so that the cluster names the fault.
 pub(crate) fn real_folder(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_| path.components().collect())
 }

@@ -31,7 +31,7 @@ pub(crate) fn point_of(mounts: &[Mount], file_system: &str, path: &str) -> Resul
     if let Some(mount) = named.or_else(|| mounts.iter().find(|mount| mount.name.is_none())) {
         return Ok(mount.point.clone());
     }
-    // The path of a subvolume has a UUID, so it is on no other file system. Any other path could be.
+    // A subvolume's path has a UUID, so it is on no other file system. Any other path could be.
     let path = Path::new(path.trim_start_matches('/'));
     if path.starts_with("volumes") && path.iter().nth(3).is_some_and(|name| name.len() == 36) {
         let points = MountTable::ceph_points().map_err(|error| format!("the list of mounts cannot be read: {error}"))?;

@@ -16,7 +16,7 @@ use crate::import::networks::without;
 pub(in crate::exports) struct Tree {
     /// The exports that have files.
     pub(super) exports: Vec<Export>,
-    /// For each export with a `Pseudo` path, one that grants those clients something who may pass it.
+    /// One for each `Pseudo` path. It admits the clients that may pass that path.
     pub(super) passages: Vec<Export>,
 }
 

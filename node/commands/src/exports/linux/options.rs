@@ -20,7 +20,7 @@ pub(super) enum Fault {
     Squash,
 }
 
-/// The limits that may differ between the flavors of one client, each with the option that lifts it.
+/// The limits that may differ between a client's flavors, each with the option that lifts it.
 const LIMITS: [(&str, &str); 4] =
     [("ro", "rw"), ("root_squash", "no_root_squash"), ("all_squash", "no_all_squash"), ("secure", "insecure")];
 

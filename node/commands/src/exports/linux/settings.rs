@@ -12,7 +12,7 @@ use crate::exports::plan::Plan;
 
 /// Ends files that include each other.
 const INCLUDES_MAX: usize = 256;
-/// The files in which Debian and Red Hat had the options of the daemons before there was `nfs.conf`.
+/// Debian and Red Hat had the daemons' options in these files before there was `nfs.conf`.
 const OLDER_FILES: [&str; 2] = ["default/nfs-kernel-server", "sysconfig/nfs"];
 
 #[derive(Debug, PartialEq, Eq)]
