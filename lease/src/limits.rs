@@ -68,6 +68,8 @@ pub const SERVER_TTL_MAX: Duration = Duration::from_secs(600);
 /// How long a server may go on using an open without asking after it has sent the last request that was answered. So long others wait for a server
 /// that does not confirm that its free use has ended.
 pub const FREE_USE: Duration = Duration::from_millis(500);
+/// How long a server keeps a request back for which nobody waits, so that it shares a log entry with the next one.
+pub const DEFERRED_FOR: Duration = Duration::from_millis(100);
 /// How long a promise lasts from its grant, and how long a server does not get it again after a recall.
 pub const PROMISE: Duration = Duration::from_secs(2);
 

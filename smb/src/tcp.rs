@@ -29,7 +29,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(3);
 /// The shortest such interval, for a short `stall_max`.
 const LOOK_EVERY_MIN: Duration = Duration::from_millis(250);
 /// The shortest pause between two looks for the delivery of a reply.
-const DELIVERY_CHECKED_EVERY: Duration = Duration::from_millis(250);
+const DELIVERY_CHECKED_EVERY: Duration = Duration::from_millis(200);
 /// A look reads all sockets of the host, so the pause is at least so many times as long as a look.
 const PAUSE_PER_LOOK: u32 = 40;
 /// As many attempts without an answer are no accident.

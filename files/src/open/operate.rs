@@ -60,6 +60,9 @@ impl Open {
         }
         if self.is_foreign {
             let access = ForeignAccess { file: self.key.clone(), parent: Some(self.handle.parent()), operation: operation.clone() };
+            if matches!(operation, Operation::Read { .. }) && caller.service.may_read_unrecorded(&access).await {
+                return Ok(asked);
+            }
             return caller.ask_with_backoff(|service| service.table.begin_foreign_access(&access)).await.map(|()| asked);
         }
         let id = caller.service.known(caller.session, self).await?;

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lease::{FileKey, Folder, Rejection, State};
+use lease::{FileKey, Folder, ForeignAccess, Operation, Rejection, State};
 use tenure_boxed::boxed;
 
 use super::{FileType, Inode, OpenRequest};
@@ -48,6 +48,19 @@ impl Inode {
             return Err(FileError::AccessDenied.into());
         }
         Ok(())
+    }
+
+    /// An open for one read, unless the file has over `bytes` bytes or is in use. The table does not hear of it.
+    #[boxed]
+    pub async fn open_for_one_read(&self, caller: &mut Caller<'_>, bytes: u64) -> Result<Option<Open>> {
+        let parent = Some(self.handle()?.parent());
+        let read = ForeignAccess { file: self.key(), parent, operation: Operation::Read { range: None } };
+        let is_unused = caller.service.read_own_table(move |state| state.allows_unrecorded_read(&read)).await?;
+        if !is_unused || self.attributes(caller).await?.stat.size > bytes {
+            return Ok(None);
+        }
+        self.require_data_access(caller, false).await?;
+        self.foreign(caller, AccessMask::READ_DATA).map(Some)
     }
 
     /// Opens the file for a caller that has passed [`require_data_access`](Self::require_data_access).
@@ -114,6 +127,12 @@ impl Caller<'_> {
 }
 
 impl Service {
+    /// True if a read needs no log entry, because the newest table shows no use of its file.
+    pub(crate) async fn may_read_unrecorded(&self, read: &ForeignAccess) -> bool {
+        let read = read.clone();
+        self.near.read_newest(move |state| state.allows_unrecorded_read(&read)).await == Some(true)
+    }
+
     /// Reads this node's copy of the table, which may lack the newest entries.
     pub async fn read_own_table<T: Send + 'static>(&self, read: impl FnOnce(&State) -> T + Send + 'static) -> Result<T> {
         let (_, found) = self.near.read(read).await.ok_or(Error::Unavailable)?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::Subject;
 use crate::id::{NoticeNumber, Sequence};
-use crate::limits::{FREE_USE, PROMISE};
+use crate::limits::{DEFERRED_FOR, FREE_USE, PROMISE};
 use crate::mutation::Mutation;
 
 /// A server gives its promises up so much before the table does, because clocks differ.
@@ -103,7 +103,7 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> Promises<T> {
 
     /// True if the promise holds, and for long enough that a deferred request reaches the table before its end.
     pub fn covers(&mut self, subject: Subject, now: T) -> bool {
-        self.term(subject, now).is_some() && self.held.get(&subject).is_some_and(|promise| now + FREE_USE < promise.until)
+        self.term(subject, now).is_some() && self.held.get(&subject).is_some_and(|promise| now + DEFERRED_FOR + FREE_USE < promise.until)
     }
 
     /// True if a request has been answered before an earlier one that is deferred. That happens only if the earlier one was lost on its way.

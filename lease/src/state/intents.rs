@@ -94,6 +94,8 @@ pub struct IntentCounts {
     pub name_changes: u64,
     /// Intents that are in doubt now.
     pub in_doubt: usize,
+    /// A request waits for the end of an intent, so servers must not keep their settlements back.
+    pub is_awaited: bool,
 }
 
 /// The files that their makers have lately reported. It is no part of the replicated state, and a restart empties it.
@@ -255,7 +257,8 @@ impl State {
 
     /// See [`IntentCounts`].
     pub fn intent_counts(&self) -> IntentCounts {
-        IntentCounts { name_changes: self.meta.name_changes, in_doubt: self.index.doubts.len() }
+        let is_awaited = !self.index.parked_for_intent.is_empty();
+        IntentCounts { name_changes: self.meta.name_changes, in_doubt: self.index.doubts.len(), is_awaited }
     }
 
     /// The paths at which the storage may have an open file: the one that the table knows, and those of renames that are not settled.

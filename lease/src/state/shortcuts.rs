@@ -1,10 +1,10 @@
 //! The checks by which a server saves its client a wait for the log. The server reads them from its node's copy of the table (docs/caching.md).
 
-use crate::command::Access;
+use crate::command::{Access, ForeignAccess};
 use crate::custody::Folder;
 use crate::id::{FileKey, OpenId, RequestId};
 use crate::range::LockOwner;
-use crate::state::{File, Handle, HoldId, OpenRecord, Own, State, directory};
+use crate::state::{File, Handle, HoldId, OpenRecord, Own, Scope, State, directory};
 
 impl State {
     /// True if the close of this open would change nothing but who has the file open. Only its server knows whether it has `written`.
@@ -44,6 +44,18 @@ impl State {
             record.locks().is_none() && record.deleting().is_none() && record.opens().iter().all(|open| closed(open.id))
         };
         self.index.streams_of(file.clone()).all(|stream| self.file(&stream).is_none_or(is_closed))
+    }
+
+    /// True if the table would allow this read at once, and no client or server would have to hear of it.
+    #[doc(hidden)]
+    pub fn allows_unrecorded_read(&self, read: &ForeignAccess) -> bool {
+        let file = &read.file;
+        self.file(file).is_none()
+            && !self.awaits_return(file, None)
+            && self.grace(file.volume).is_none()
+            // A custodian grants opens before the table hears of them.
+            && self.custodies_on(file.volume).next().is_none()
+            && !self.is_quarantined(|| Scope::of_access(read))
     }
 
     /// True if a file or one of its streams has another open than this one.

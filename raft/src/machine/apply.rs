@@ -76,6 +76,7 @@ impl Machine {
         let before = self.state.now();
         for entry in entries {
             let (timer, request) = (Timer::start(), entry.request);
+            tracing::trace!(index = id.index, action = %entry.action, "applying");
             let effects = self.apply_action(&entry);
             if let Some(request) = request {
                 timer.stop("apply", &request.id, Some(id.index));
@@ -109,10 +110,10 @@ impl Machine {
 
     fn publish_intent_counts(&self) {
         let counts = self.state.intent_counts();
-        // The counts change with every rename, so only a doubt wakes a task.
+        // The counts change with every rename, so only a doubt or a wait for an intent wakes a task.
         self.intents.send_if_modified(|known| {
             let before = std::mem::replace(known, counts);
-            counts.in_doubt > 0 && before != counts
+            counts.in_doubt > 0 && before != counts || counts.is_awaited != before.is_awaited
         });
     }
 

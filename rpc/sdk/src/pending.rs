@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use crate::outgoing::Outgoing;
 use crate::trace::{REQUEST, Timer};
-use lease::limits::ANSWERS_PER_SERVER_MAX;
+use lease::limits::{ANSWERS_PER_SERVER_MAX, DEFERRED_FOR};
 use lease::{Outcome, Rejection, RequestId, Sequence};
 use rand::RngExt as _;
 use tokio::sync::{mpsc, oneshot};
@@ -72,8 +72,10 @@ pub(super) struct Table {
     unsent: BTreeSet<u64>,
     /// Those that have to be sent again at a moment.
     retries: BTreeSet<(Instant, u64)>,
-    /// Those that wait for another request to share a log entry with, and the moment at which they go alone.
+    /// Those that wait for another request to share a log entry with, and the moment at which the first began to wait.
     lingering: Option<(Instant, Vec<u64>)>,
+    /// Another server's request may be waiting for one of those.
+    pub(super) is_awaited: bool,
 }
 
 /// How far the sequences that are sent may run ahead of the oldest one that is neither answered nor parked. The cluster remembers
@@ -88,8 +90,8 @@ const RETRY_MIN: Duration = Duration::from_millis(10);
 /// See [`RETRY_MIN`].
 const RETRY_MAX: Duration = Duration::from_millis(250);
 
-/// How long a request for which no client waits is kept back. A client that works through files sends its next request sooner.
-const LINGER: Duration = Duration::from_millis(5);
+/// How long a deferred request is kept back while another server may wait for it.
+const DEFERRED_WHILE_AWAITED: Duration = Duration::from_millis(2);
 
 impl Table {
     /// Adds a request, to be sent.
@@ -119,7 +121,7 @@ impl Table {
     /// Keeps a request that was just added back until the next one is sent.
     pub(super) fn linger(&mut self, sequence: u64, now: Instant) {
         if self.unsent.remove(&sequence) {
-            self.lingering.get_or_insert_with(|| (now + LINGER, Vec::new())).1.push(sequence);
+            self.lingering.get_or_insert_with(|| (now, Vec::new())).1.push(sequence);
         }
     }
 
@@ -128,6 +130,12 @@ impl Table {
         if self.lingering.as_ref().is_some_and(|(_, sequences)| sequences.contains(&sequence)) {
             self.end_lingering();
         }
+    }
+
+    /// The moment at which the deferred requests go alone.
+    fn lingers_until(&self) -> Option<Instant> {
+        let (since, _) = self.lingering.as_ref()?;
+        Some(*since + if self.is_awaited { DEFERRED_WHILE_AWAITED } else { DEFERRED_FOR })
     }
 
     fn end_lingering(&mut self) {
@@ -247,7 +255,7 @@ impl Table {
 
     /// Moves what has paused long enough to what has to be sent.
     pub(super) fn wake_retries(&mut self, now: Instant) {
-        if self.lingering.as_ref().is_some_and(|(until, _)| *until <= now) {
+        if self.lingers_until().is_some_and(|until| until <= now) {
             self.end_lingering();
         }
         while let Some(&(at, sequence)) = self.retries.first()
@@ -262,7 +270,7 @@ impl Table {
 
     /// When the next request has paused long enough.
     pub(super) fn next_retry(&self) -> Option<Instant> {
-        self.retries.first().map(|(at, _)| *at).into_iter().chain(self.lingering.as_ref().map(|(until, _)| *until)).min()
+        self.retries.first().map(|(at, _)| *at).into_iter().chain(self.lingers_until()).min()
     }
 
     /// Since when the node owes an answer: when the oldest request was sent that is neither answered nor parked.

@@ -56,6 +56,8 @@ pub(super) enum Order {
     AskLater { sequence: u64, command: Outgoing, asker: Asker },
     /// Sends the deferred request with this sequence now, because a client waits for it.
     Hurry { sequence: u64 },
+    /// Says whether another server's request may be waiting for the deferred ones.
+    SetAwaited(bool),
     /// Everything that is owed, again.
     FetchOwed,
     /// The custodian has an action that must not wait for its next tick.
@@ -236,6 +238,7 @@ impl Session {
                 self.table.linger(sequence, Instant::now());
             }
             Order::Hurry { sequence } => self.table.hurry(sequence),
+            Order::SetAwaited(is_awaited) => self.table.is_awaited = is_awaited,
             // This order only wakes the loop, which calls `serve_custodian`.
             Order::ServeCustodian => {}
             Order::FetchOwed => self.search("reattaching to fetch missed notices", true),

@@ -29,6 +29,12 @@ impl Reply<'_, '_, '_> {
             let open = inode.without_open(self.caller, AccessMask::READ_DATA | AccessMask::EXECUTE).await.map_err(stale)?;
             return self.append_data(&open, offset, count).await.map_err(stale);
         }
+        // A client that reads a whole file at once sends no further read that an open would serve.
+        if offset == 0
+            && let Some(open) = inode.open_for_one_read(self.caller, count.into()).await.map_err(stale)?
+        {
+            return self.append_data(&open, offset, count).await.map_err(stale);
+        }
         let open = self.attempt.open_for(self.caller, &inode, Use::Reading).await?;
         open.checked(self.append_data(&open, offset, count).await)
     }

@@ -62,7 +62,14 @@ impl Server {
         Ok(self.begin(wire(command)?, |index, outcome| Ok((index, outcome.clone()))))
     }
 
-    /// Begins a request that shares a log entry with the server's next one. It leaves within 5 ms,
+    /// Says whether a request in the table waits for an intent. While one does, the server keeps no settlement back.
+    #[doc(hidden)]
+    pub async fn set_awaited(&self, is_awaited: bool) {
+        // The order fails only after the incarnation has ended.
+        self.inner.orders.send(Order::SetAwaited(is_awaited)).await.ok();
+    }
+
+    /// Begins a request that shares a log entry with the server's next one. It leaves within 100 ms,
     /// even if the result is dropped.
     #[doc(hidden)]
     pub fn defer_repeat_command(&self, command: RepeatCommand) -> Result<PendingCall, CallError> {
@@ -76,7 +83,7 @@ impl Server {
 
 impl StandingIntent {
     /// Ends the intent. It does not block, and any thread may call it. The request shares a log entry with the server's next one, and leaves
-    /// within 5 ms. The SDK repeats it until the table has it.
+    /// within 100 ms. The SDK repeats it until the table has it.
     pub fn settle(mut self, settlement: Settlement) {
         self.settlement = settlement;
     }

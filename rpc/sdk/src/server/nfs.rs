@@ -26,16 +26,6 @@ impl Server {
         Ok(self.begin(wire(command)?, |index, outcome| Ok((index, outcome.clone()))))
     }
 
-    /// Begins such a request, and lets it share a log entry with the server's next one. It leaves within 5 ms, even if the result is dropped.
-    #[doc(hidden)]
-    pub fn defer_nfs_command(&self, command: &NfsCommand) -> Result<PendingCall, CallError> {
-        let command = wire(command)?.into();
-        Ok(self.begin_as(
-            |sequence, asker| Order::AskLater { sequence, command, asker },
-            |index, outcome| Ok((index, outcome.clone())),
-        ))
-    }
-
     /// Begins a lasting open and the [request for a delegation](NfsCommand::Delegate) beside it, in one log entry.
     #[doc(hidden)]
     pub fn begin_delegated_open(&self, open: Open, delegate: &NfsCommand) -> Result<(PendingOpen, PendingOpen), CallError> {
