@@ -61,7 +61,8 @@ pub use intent::{Intent, IntentCommand, NameChange, NewName, Settlement};
 #[doc(hidden)]
 pub use levels::{ACL_TRANSITIONS_SINCE, FIRM_CUSTODY_SINCE};
 pub use levels::{
-    ALL_CHANGES_KEYED_SINCE, CATALOG_SINCE, INTENTS_SINCE, NLM_RECORDS_SINCE, PROMISES_SINCE, RULE_LEVEL, SERVING_SINCE,
+    ALL_CHANGES_KEYED_SINCE, CATALOG_SINCE, INTENTS_SINCE, MANAGE_GIDS_SINCE, NLM_RECORDS_SINCE, PROMISES_SINCE, RULE_LEVEL,
+    SERVING_SINCE,
 };
 pub use nfs::{NfsCommand, NfsRequest};
 #[doc(hidden)]

@@ -81,6 +81,16 @@ pub(crate) fn is_deny_mode_name(name: CreateGuid) -> bool {
     name.to_bytes().starts_with(DENY_MODE_PREFIX)
 }
 
+/// True if [`address_of`] is the same for two [hosts](lock_host).
+pub fn have_same_address(one: NfsClient, other: NfsClient) -> bool {
+    let address = |host: NfsClient| {
+        let id = host.to_bytes();
+        let is_ipv4 = id[LOCK_HOST_PREFIX.len()] == 4;
+        u128::from_be_bytes(id) & if is_ipv4 { u32::MAX.into() } else { u128::from(u64::MAX) }
+    };
+    address(one) == address(other)
+}
+
 /// The address of a [`lock_host`] for people. Of an IPv6 address only the end is known.
 pub fn address_of(host: NfsClient) -> Option<String> {
     let id = host.to_bytes();

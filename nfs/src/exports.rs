@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use files::{Share, ShareSpec};
+use lease::VolumeId;
 
 use crate::life::Life;
 use crate::status::Status;
@@ -30,8 +31,20 @@ impl Life {
         }
     }
 
-    /// True if a client may give up its locks. A machine may do that even if no share admits it any
-    /// more, but its ordinary users may not.
+    /// True if a client may give up its locks on a share, which is none after its removal. A machine
+    /// may always do that. Its ordinary users need a share that admits their port, because they can
+    /// name any other user's lock.
+    pub(crate) fn takes_releases_on(&self, share: Option<&ShareSpec>, client: SocketAddr) -> bool {
+        client.port() < FIRST_UNPRIVILEGED_PORT || share.is_some_and(|share| self.admits(share, client))
+    }
+
+    /// The same for any share of a volume.
+    pub(crate) fn takes_releases_in(&self, volume: VolumeId, client: SocketAddr) -> bool {
+        let is_admitting = |share: &ShareSpec| share.volume == volume && self.admits(share, client);
+        client.port() < FIRST_UNPRIVILEGED_PORT || self.service.shares.iter().any(|slot| is_admitting(&slot.config()))
+    }
+
+    /// The same for any share.
     pub(crate) fn takes_releases_from(&self, client: SocketAddr) -> bool {
         client.port() < FIRST_UNPRIVILEGED_PORT || self.refusal_of(client).is_none()
     }

@@ -21,7 +21,7 @@ use crate::limits::Refusals;
 const RETRY: Duration = Duration::from_millis(500);
 /// How long a connection waits for a server that is not ready. Windows tries only four times to
 /// reconnect its handles (MS-SMB2 3.2.7.1), and a dropped connection costs it a try at once.
-const LIFE_AWAITED: Duration = Duration::from_secs(5);
+const SERVER_READY_WITHIN: Duration = Duration::from_secs(5);
 
 /// The parts that all listeners of a server share.
 #[derive(Debug, Clone)]
@@ -79,5 +79,5 @@ impl Acceptor {
 }
 
 async fn await_life(lives: &mut watch::Receiver<Option<Arc<Life>>>) -> Option<Arc<Life>> {
-    tokio::time::timeout(LIFE_AWAITED, lives.wait_for(Option::is_some)).await.ok()?.ok()?.clone()
+    tokio::time::timeout(SERVER_READY_WITHIN, lives.wait_for(Option::is_some)).await.ok()?.ok()?.clone()
 }

@@ -67,15 +67,15 @@ impl Inode {
     #[boxed]
     pub async fn open_transient(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
         let denies = !request.share_access.contains(ShareAccess::READ | ShareAccess::WRITE);
-        match self.open_whatever_mode(caller, request).await {
+        match self.open_despite_permission_bits(caller, request).await {
             Err(Error::Rejected(Rejection::SharingViolation)) if denies && caller.await_transient_opens(&self.key()).await => {
-                self.open_whatever_mode(caller, request).await
+                self.open_despite_permission_bits(caller, request).await
             }
             opened => opened,
         }
     }
 
-    async fn open_whatever_mode(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
+    async fn open_despite_permission_bits(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
         match self.open(caller, request).await {
             Err(Error::File(FileError::AccessDenied)) => self.open_delegated(caller, request).await,
             opened => opened,

@@ -1,6 +1,6 @@
 //! Asks the table about the locks, waits and deny modes of NLM.
 
-use lease::nfs3::{LockId, Process};
+use lease::nfs3::{self, LockId, Process};
 use lease::{ByteRange, FileKey, NLM_RECORDS_SINCE, NfsClient, NfsCommand, NfsOwner, NlmKey, NlmStep, RangeLock, Rejection, State};
 use tenure_boxed::boxed;
 
@@ -8,15 +8,27 @@ use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::service::Service;
 
-/// The most memory that the table takes for a record of NLM, without its call.
+/// The room to reserve in the table for a record of NLM, without its call.
 const RECORD_BYTES: u64 = 512;
+/// Once the table has so many records, the rest of its room is for the machines that have few.
+const CROWDED_FROM: usize = 32_768;
+const FEW: usize = 256;
+
+/// True if the table is crowded, and the address of this key has its part of it.
+fn has_used_its_room(state: &State, key: NlmKey) -> bool {
+    let records = state.nlm_records();
+    let is_of_address = |other: &&NlmKey| nfs3::have_same_address(other.owner().client, key.owner().client);
+    records.len() >= CROWDED_FROM && !records.contains_key(&key) && records.keys().filter(is_of_address).nth(FEW).is_some()
+}
 
 impl Caller<'_> {
     /// Has the table keep a client's call through a failover. False during an upgrade, and if the
     /// client or the table has no room for it.
     #[boxed]
     pub async fn begin_nlm_record(&mut self, key: NlmKey, call: &[u8]) -> Result<bool> {
-        if !self.service.keeps_nlm_records().await? {
+        if !self.service.keeps_nlm_records().await?
+            || self.service.read_own_table(move |state| has_used_its_room(state, key)).await?
+        {
             return Ok(false);
         }
         let is_new = move |state: &State| state.nlm_record(key).is_none();

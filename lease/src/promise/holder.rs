@@ -103,7 +103,8 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> Promises<T> {
 
     /// True if the promise holds, and for long enough that a deferred request reaches the table before its end.
     pub fn covers(&mut self, subject: Subject, now: T) -> bool {
-        self.term(subject, now).is_some() && self.held.get(&subject).is_some_and(|promise| now + DEFERRED_FOR + FREE_USE < promise.until)
+        self.term(subject, now).is_some()
+            && self.held.get(&subject).is_some_and(|promise| now + DEFERRED_FOR + FREE_USE < promise.until)
     }
 
     /// True if a request has been answered before an earlier one that is deferred. That happens only if the earlier one was lost on its way.

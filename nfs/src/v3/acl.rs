@@ -38,7 +38,7 @@ fn decode_one(from: &mut Reader) -> Result<Acl> {
     Ok(acl)
 }
 
-/// Reads a secattr. A client always sends both ACLs.
+/// Reads a secattr. An ACL that it lacks is removed, as on Linux' server.
 pub(super) fn decode(from: &mut Reader) -> Result<PosixAcls> {
     let _wanted = from.u32()?;
     Ok(PosixAcls { access: decode_one(from)?, default: decode_one(from)? })

@@ -118,8 +118,8 @@ async fn lock_manager_at(source: IpAddr, client: IpAddr, transport: Transport) -
     Ok(SocketAddr::new(client, port))
 }
 
-/// Sends the results of an asynchronous request the way that the request came. So a forged
-/// datagram makes the node send only two small ones.
+/// Sends the results of an asynchronous request over the request's transport. So a forged
+/// datagram cannot make the node open a TCP connection.
 pub(super) async fn send_results(peer: &Peer, number: u32, results: &[u8]) -> io::Result<()> {
     if peer.has_connection {
         return LockManager::connect(peer.server, peer.client.ip()).await?.call(number, results).await.map(drop);

@@ -1,10 +1,12 @@
 //! The further ports of NFS 3: port 111, by which clients find the server, and the UDP port for
 //! MOUNT, NLM and NSM.
 //!
-//! Anybody can forge the sender of a datagram. So the node answers none with more bytes than it has got.
+//! Anybody can forge the sender of a datagram. So no reply has more bytes than its request, and only
+//! an admitted address gets the result of an asynchronous request.
 
+use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +30,8 @@ const CHECK_EVERY: Duration = Duration::from_secs(5);
 const DATAGRAM_BYTES_MAX: usize = 4096;
 /// The datagrams of one port that the node answers at a time. Clients send the others again.
 const UNDER_WAY_MAX: usize = 256;
+/// Of those, the datagrams of one address. A machine whose requests wait must not keep the others out.
+const UNDER_WAY_PER_ADDRESS_MAX: usize = 32;
 /// The pause after the host has failed to hand over a datagram.
 const RETRY: Duration = Duration::from_millis(100);
 
@@ -158,6 +162,7 @@ impl Ports {
         let under_way = Arc::new(Semaphore::new(UNDER_WAY_MAX));
         self.spawn(async move {
             let mut buffer = [0; DATAGRAM_BYTES_MAX];
+            let mut senders: BTreeMap<IpAddr, Arc<()>> = BTreeMap::new();
             loop {
                 let (length, sender) = match socket.receive(&mut buffer).await {
                     Ok(received) => received,
@@ -168,7 +173,14 @@ impl Ports {
                     }
                 };
                 let Some(life) = ports.lives.borrow().clone() else { continue };
+                // Each datagram under way holds a reference to its sender's entry.
+                senders.retain(|_, entry| Arc::strong_count(entry) > 1);
+                let entry = senders.entry(sender.address.ip()).or_default();
+                if Arc::strong_count(entry) > UNDER_WAY_PER_ADDRESS_MAX {
+                    continue;
+                }
                 let Ok(permit) = Arc::clone(&under_way).try_acquire_owned() else { continue };
+                let permit = (permit, Arc::clone(entry));
                 let Some((peer, request)) = check(&life, sender, port, &buffer[..length]) else { continue };
                 let socket = Arc::clone(&socket);
                 tokio::spawn(async move {

@@ -191,7 +191,7 @@ async fn note_nsm_state(attempt: &Attempt<'_>, host: NfsClient, nsm_state: u32) 
     let charged = attempt.machine.budget.charge(Kept::NfsRecord(0))?;
     let life = &attempt.call.life;
     life.service.note_owner(host.guid(), &attempt.call.peer.origin, false);
-    life.free_locks(attempt.machine.address, host, Some(nsm_state)).await?;
+    life.free_locks(attempt.call.peer.client, host, Some(nsm_state)).await?;
     nsm_states.lock().insert(host, (nsm_state, charged));
     Ok(())
 }
@@ -203,7 +203,7 @@ impl Task for Request {
         self.file.share().ok_or(Status::BADHANDLE)
     }
 
-    fn is_asked_again(&self) -> bool {
+    fn client_retries_on_delay(&self) -> bool {
         true
     }
 

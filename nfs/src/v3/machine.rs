@@ -177,8 +177,8 @@ impl Life {
         }
     }
 
-    /// Lets the silent machines go, and those of an address that has left. A machine without a
-    /// connection has no other end.
+    /// Detaches the silent machines, and those whose server address has left this node. A UDP
+    /// client has no connection whose end would do that.
     pub(crate) fn sweep_machines(self: &Arc<Self>) {
         self.machines.replies.sweep();
         let is_silent = |machine: &Arc<Machine>| {

@@ -60,7 +60,8 @@ pub(super) struct Opens(Mutex<BTreeMap<FileKey, Vec<Arc<TransientOpen>>>>);
 struct TransientOpen {
     share: u64,
     rights: AccessMask,
-    /// Set for the open of a deny mode. It serves all users, since it could deny them another open.
+    /// Set for the open of a deny mode. All users of the machine share it, because its share mode
+    /// could refuse a second open.
     deny_mode: Option<NlmKey>,
     /// Each user has an open of its own, because the audit log has one line for an open's writes.
     user: Arc<Credential>,

@@ -17,7 +17,7 @@ use crate::session::SLOTS_MAX;
 const KEPT_MAX: usize = 1024;
 /// A client keeps as many replies as one connection can have in doubt, however full the table is.
 const KEPT_MIN: usize = SLOTS_MAX as usize;
-/// More records go than come, so that the table shrinks.
+/// The records that end for each new one. It is above 1, so that the table shrinks.
 const SHED_AT_ONCE: usize = 2;
 
 /// The reply to one request. It stays empty after a try that has got none.

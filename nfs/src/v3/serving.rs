@@ -55,7 +55,7 @@ pub(super) trait Task: Sync {
     }
 
     /// True if each client asks again when it is told to.
-    fn is_asked_again(&self) -> bool {
+    fn client_retries_on_delay(&self) -> bool {
         false
     }
 
@@ -166,7 +166,7 @@ impl Incoming {
         let cancel = self.peer.hurry.child_token();
         let limit = async {
             tokio::time::sleep(SHORT_WAIT).await;
-            while !task.is_asked_again() && self.peer.is_open() && begun.elapsed() < WAIT_MAX {
+            while !task.client_retries_on_delay() && self.peer.is_open() && begun.elapsed() < WAIT_MAX {
                 tokio::time::sleep(SHORT_WAIT).await;
             }
             cancel.cancel();

@@ -1,14 +1,16 @@
 //! The deny modes of NLM's SHARE, which the client of Windows sends at each open.
 //!
 //! Each is a lasting open in the table, so it binds the clients of all protocols. The machine's
-//! reads and writes go through that open. Its [record](super::records) has the next node take it
-//! over, even while the client is silent.
+//! reads and writes go through that open. Its [record](super::records) lets the next node take the
+//! open over without a request from the client.
+
+use std::sync::Arc;
 
 use files::posix::{FileType, Inode, OpenRequest};
-use files::{AccessMask, Caller, PosixOpen, ShareAccess};
+use files::{AccessMask, Caller, Open, PosixOpen, ShareAccess};
 use lease::limits::DURABLE_TIMEOUT_MAX;
 use lease::nfs3::deny_mode_name;
-use lease::{LastingOpen, NfsOwner, NlmKey, NlmStep};
+use lease::{FileKey, LastingOpen, NfsOwner, NlmKey, NlmStep};
 
 use super::Verdict;
 use super::decode::Request;
@@ -16,14 +18,14 @@ use crate::entries::stale;
 use crate::life::Life;
 use crate::status::{Result, Status};
 use crate::v3::machine::Machine;
-use crate::v3::serving::Attempt;
+use crate::v3::serving::{Attempt, Incoming};
 
 /// The bits of an fsh_access, and of an fsh_mode.
 const READING: u32 = 1;
 const WRITING: u32 = 2;
 
 /// The arguments of a SHARE.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct DenyMode {
     pub(super) denied: u32,
     pub(super) access: u32,
@@ -41,13 +43,20 @@ impl DenyMode {
         OpenRequest { access, share_access, posix: PosixOpen { lasting, ..PosixOpen::default() } }
     }
 
-    fn is_that_of(self, open: &LastingOpen) -> bool {
-        let both = READING | WRITING;
-        open.access.0 & both == self.access & both && u32::from(!open.share.0) & both == self.denied & both
+    fn of(open: &LastingOpen) -> DenyMode {
+        DenyMode { denied: u32::from(!open.share.0), access: open.access.0 }.known_bits()
+    }
+
+    fn known_bits(self) -> DenyMode {
+        DenyMode { denied: self.denied & (READING | WRITING), access: self.access & (READING | WRITING) }
     }
 }
 
 impl Request {
+    pub(super) fn key_of_deny_mode(&self, call: &Incoming, file: &FileKey) -> NlmKey {
+        NlmKey::new(file, NfsOwner { client: self.host(call), owner: self.owner(call).in_boot(0) }, None)
+    }
+
     pub(super) async fn deny(&self, attempt: &mut Attempt<'_>, caller: &mut Caller<'_>, mode: DenyMode) -> Result<Verdict> {
         let inode = attempt.inode(caller, self.file).await?;
         // As on Windows, an open that neither reads nor writes is in nobody's way.
@@ -61,49 +70,65 @@ impl Request {
             inode.require_data_access(caller, kind == WRITING).await.map_err(stale)?;
         }
         let call = attempt.call;
-        let key = NlmKey::new(&inode.key(), NfsOwner { client: self.host(call), owner: self.owner(call).in_boot(0) }, None);
+        let key = self.key_of_deny_mode(call, &inode.key());
         caller.service.note_owner(self.host(call).guid(), &call.peer.origin, false);
-        match self.open_with(attempt, caller, &inode, key, mode).await {
-            Err(Status::SHARE_DENIED) => Ok(Verdict::Denied),
-            opened => opened,
-        }
-    }
-
-    async fn open_with(
-        &self,
-        attempt: &Attempt<'_>,
-        caller: &mut Caller<'_>,
-        inode: &Inode,
-        key: NlmKey,
-        mode: DenyMode,
-    ) -> Result<Verdict> {
-        let life = &attempt.call.life;
-        let request = mode.request(key);
-        let is_stopped = life.nlm_followers.get(key).map(|follower| follower.stop.is_cancelled());
-        let open = match (life.take_deny_mode_over(attempt.machine, key).await?.filter(|known| mode.is_that_of(known)), is_stopped)
-        {
-            (Some(_), Some(false)) => None,
-            (Some(known), None) => Some(inode.resume(known.id, request.access)?),
-            _ => {
-                // A further SHARE of one owner replaces the first.
-                life.close_deny_mode(attempt.machine, key).await?;
-                attempt.machine.opens.retire_transient(&inode.key());
-                Some(inode.open_transient(caller, request).await.map_err(stale)?)
+        let known = call.life.take_deny_mode_over(attempt.machine, key).await?;
+        let former = known.as_ref().map(DenyMode::of);
+        let same = known.filter(|_| former == Some(mode.known_bits()));
+        let open = match open_with(attempt, caller, &inode, key, mode, same).await {
+            Err(Status::SHARE_DENIED) => {
+                // The client goes on relying on the deny mode that it has failed to replace.
+                if let Some(former) = former {
+                    let open = open_with(attempt, caller, &inode, key, former, None).await?;
+                    keep(attempt, key, former, open);
+                }
+                return Ok(Verdict::Denied);
             }
+            opened => opened?,
         };
-        if !self.is_resumed && !caller.begin_nlm_record(key, &self.recorded(attempt.call)).await? {
-            life.close_deny_mode(attempt.machine, key).await?;
+        if !self.is_resumed && !caller.begin_nlm_record(key, &self.recorded(call)).await? {
+            call.life.close_deny_mode(attempt.machine, key).await?;
             return Ok(Verdict::NoLocks);
         }
-        if let Some(open) = open {
-            attempt.keep_deny_mode(open, request.access, life.nlm_followers.follow(key, &attempt.machine.has_left));
-        }
+        keep(attempt, key, mode, open);
         Ok(Verdict::Granted)
     }
 }
 
+/// Opens a file under a deny mode, unless the table has that open as `known`. None if a task of
+/// this node keeps the open already.
+async fn open_with(
+    attempt: &Attempt<'_>,
+    caller: &mut Caller<'_>,
+    inode: &Inode,
+    key: NlmKey,
+    mode: DenyMode,
+    known: Option<LastingOpen>,
+) -> Result<Option<Arc<Open>>> {
+    let life = &attempt.call.life;
+    let request = mode.request(key);
+    let is_stopped = life.nlm_followers.get(key).map(|follower| follower.stop.is_cancelled());
+    match (known, is_stopped) {
+        (Some(_), Some(false)) => Ok(None),
+        (Some(known), None) => Ok(Some(inode.resume(known.id, request.access)?)),
+        _ => {
+            // A further SHARE of one owner replaces the first.
+            life.close_deny_mode(attempt.machine, key).await?;
+            attempt.machine.opens.retire_transient(&inode.key());
+            inode.open_transient(caller, request).await.map(Some).map_err(stale)
+        }
+    }
+}
+
+fn keep(attempt: &Attempt<'_>, key: NlmKey, mode: DenyMode, open: Option<Arc<Open>>) {
+    if let Some(open) = open {
+        let following = attempt.call.life.nlm_followers.follow(key, &attempt.machine.has_left);
+        attempt.keep_deny_mode(open, mode.request(key).access, following);
+    }
+}
+
 impl Life {
-    /// The open of a deny mode, if the table has one. The machine's session here has it then.
+    /// Finds the open of a deny mode in the table, and moves it to the machine's session at this node.
     async fn take_deny_mode_over(&self, machine: &Machine, key: NlmKey) -> Result<Option<LastingOpen>> {
         let session = self.session_of(machine).await?;
         let name = deny_mode_name(key);

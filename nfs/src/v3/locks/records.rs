@@ -15,6 +15,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::Verdict;
 use super::decode::Request;
 use crate::connection::Peer;
 use crate::credential::Credential;
@@ -29,22 +30,22 @@ const RESUMED_AT_ONCE: usize = 64;
 /// The two ends of a recorded call. The table stores them in front of the credential, the
 /// procedure's number and its arguments, so this layout has to stay.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Ends {
+pub(super) struct CallAddresses {
     pub(super) client: SocketAddr,
     pub(super) server: IpAddr,
 }
 
-impl Ends {
-    pub(super) fn of(record: &NlmRecord) -> Option<Ends> {
+impl CallAddresses {
+    pub(super) fn of(record: &NlmRecord) -> Option<CallAddresses> {
         let start = record.call.first_chunk::<36>()?;
-        Ends::decode(&mut Reader::new(Bytes::copy_from_slice(start))).ok()
+        CallAddresses::decode(&mut Reader::new(Bytes::copy_from_slice(start))).ok()
     }
 
-    fn decode(from: &mut Reader) -> Result<Ends> {
+    fn decode(from: &mut Reader) -> Result<CallAddresses> {
         let server = IpAddr::from(from.fixed::<16>()?).to_canonical();
         let client = IpAddr::from(from.fixed::<16>()?).to_canonical();
         let port = u16::try_from(from.u32()?).map_err(|_| Status::BADXDR)?;
-        Ok(Ends { client: SocketAddr::new(client, port), server })
+        Ok(CallAddresses { client: SocketAddr::new(client, port), server })
     }
 }
 
@@ -126,12 +127,12 @@ impl Life {
                 resuming.remove(&key);
             }
             let followed = self.nlm_followers.0.lock().clone();
-            let list = |state: &State| state.nlm_records().iter().map(|(key, record)| (*key, Ends::of(record))).collect();
+            let list = |state: &State| state.nlm_records().iter().map(|(key, record)| (*key, CallAddresses::of(record))).collect();
             let Ok(records): files::Result<BTreeMap<_, _>> = self.service.read_own_table(list).await else { continue };
             self.stop_without_record(followed.iter().filter(|(key, _)| !records.contains_key(key)).collect()).await;
             let mut is_own = BTreeMap::new();
             for (key, ends) in records.into_iter().filter(|(key, _)| !followed.contains_key(key)) {
-                let Some(Ends { server, .. }) = ends else { continue };
+                let Some(CallAddresses { server, .. }) = ends else { continue };
                 if *is_own.entry(server).or_insert_with(|| self.has_address(server)) && resuming.insert(key) {
                     tasks.spawn(Arc::clone(self).resume_in_turn(key, Arc::clone(&permits)));
                 }
@@ -143,7 +144,8 @@ impl Life {
         self.pool.is_reached_at(server, self.config.listen.ip())
     }
 
-    /// Stops these tasks, unless the node's copy of the table has only lacked their records yet.
+    /// Stops each of these tasks whose record has ended. This node's copy of the table may lag, so it
+    /// checks the newest state first.
     async fn stop_without_record(&self, followers: Vec<(&NlmKey, &Arc<Follower>)>) {
         for (&key, follower) in followers {
             if self.service.read_table(move |state| state.nlm_record(key).is_none()).await == Ok(true) {
@@ -164,7 +166,7 @@ impl Life {
         let read = async || self.service.read_table(move |state| state.nlm_record(key).cloned()).await;
         let Some(record) = read().await? else { return Ok(()) };
         let mut from = Reader::new(Bytes::copy_from_slice(&record.call));
-        let Ends { client, server } = Ends::decode(&mut from)?;
+        let CallAddresses { client, server } = CallAddresses::decode(&mut from)?;
         let credential = Arc::new(Credential::decode(&mut from)?);
         let request = Request::decode(from.u32()?, &mut from).map_err(|_| Status::BADXDR)?.resumed();
         let turn = self.lock_order.enter(client.ip(), request.process());
@@ -182,6 +184,8 @@ impl Life {
         } else {
             match call.serve(&request).await {
                 Err(Status::ACCESS | Status::STALE | Status::NOENT | Status::ROFS) => NlmStep::Undo,
+                // Another client has opened the file while no node had the deny mode.
+                Ok(outcome) if outcome.verdict == Verdict::Denied => NlmStep::End,
                 served => return served.map(drop),
             }
         };

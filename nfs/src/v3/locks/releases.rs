@@ -3,7 +3,7 @@
 //! Each needs only the table. So it works while a share is not served, and after the share has
 //! stopped admitting the client, whose locks would otherwise stay for ever.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use files::Caller;
@@ -18,16 +18,19 @@ use crate::life::Life;
 use crate::status::{Result, Status};
 use crate::v3::serving::Incoming;
 
-/// The number of unlocks that the node sends to the log together.
-const UNLOCKED_AT_ONCE: usize = 128;
+/// The number of requests that the node sends to the log together.
+const SENT_AT_ONCE: usize = 128;
 
 impl Request {
     /// The table's key of the file. None if its share is removed, and the client has no lock there.
     async fn file_in_table(&self, call: &Incoming) -> Result<Option<FileKey>> {
         let (Some(share), Some(file)) = (self.file.share(), self.file.file()) else { return Ok(None) };
         if let Some(slot) = call.life.service.shares.with_id(share) {
-            return Ok(Some(FileKey { volume: slot.config().volume, file, stream: None }));
+            let share = slot.config();
+            Status::ACCESS.when(!call.life.takes_releases_on(Some(&share), call.peer.client))?;
+            return Ok(Some(FileKey { volume: share.volume, file, stream: None }));
         }
+        Status::ACCESS.when(!call.life.takes_releases_on(None, call.peer.client))?;
         let locked = call.life.service.lock_owners(self.host(call)).await?;
         Ok(locked.into_iter().map(|(key, _)| key).find(|key| key.file == file))
     }
@@ -71,10 +74,12 @@ impl Request {
 
     pub(super) async fn unshare(&self, call: &Incoming) -> Result<Verdict> {
         let Some(file) = self.file_in_table(call).await? else { return Ok(Verdict::Granted) };
-        for key in call.life.service.nlm_keys(file, self.host(call), self.owner(call), None).await? {
-            Status::DELAY.when(call.peer.hurry.is_cancelled())?;
-            let machine = call.life.machine_at(call.peer.client.ip(), call.peer.server)?;
-            call.life.close_deny_mode(&machine, key).await?;
+        let key = self.key_of_deny_mode(call, &file);
+        Status::DELAY.when(call.peer.hurry.is_cancelled())?;
+        let machine = call.life.machine_at(call.peer.client.ip(), call.peer.server)?;
+        // A node that was lost during the SHARE may have left the open without its record.
+        call.life.close_deny_mode(&machine, key).await?;
+        if call.life.service.keeps_nlm_records().await? {
             call.life.service.change_nlm_record(key, NlmStep::End).await?;
         }
         Ok(Verdict::Granted)
@@ -83,31 +88,25 @@ impl Request {
 
 impl Life {
     /// Frees the locks and the deny modes of a client that has restarted. Any node can do that.
-    ///
-    /// The notice needs a port that the client's requests may use. Otherwise any user of a machine
-    /// could free the locks of all others.
     pub(in crate::v3) async fn note_reboot(&self, client: SocketAddr, reboot: &Reboot) -> Result<()> {
-        if !self.takes_releases_from(client) {
-            tracing::debug!(%client, "ignoring the notice of a restart, because it comes from a port above 1023");
-            return Ok(());
-        }
         let host = nfs3::lock_host(client.ip(), &reboot.host);
-        self.end_records(move |key| key.owner().client == host && key.lock().is_none()).await?;
-        self.free_locks(client.ip(), host, reboot.nsm_state).await
+        self.end_records(client, move |key| key.owner().client == host && key.lock().is_none()).await?;
+        self.free_locks(client, host, reboot.nsm_state).await
     }
 
     /// Frees the locks that a host has taken before it got this NSM state, or else all. A late
     /// notice therefore spares newer locks.
-    pub(super) async fn free_locks(&self, client: IpAddr, host: NfsClient, nsm_state: Option<u32>) -> Result<()> {
+    pub(super) async fn free_locks(&self, client: SocketAddr, host: NfsClient, nsm_state: Option<u32>) -> Result<()> {
         let is_outdated =
             move |owner: NfsOwner| owner.client == host && nsm_state.is_none_or(|nsm_state| Process::of(owner.owner).1 < nsm_state);
-        self.end_records(move |key| is_outdated(key.owner()) && key.lock().is_some()).await?;
-        let owners = self.service.lock_owners(host).await?;
-        let outdated: Vec<(FileKey, NfsOwner)> = owners.into_iter().filter(|(_, owner)| is_outdated(*owner)).collect();
+        self.end_records(client, move |key| is_outdated(key.owner()) && key.lock().is_some()).await?;
+        let owners = self.service.lock_owners(host).await?.into_iter();
+        let outdated: Vec<(FileKey, NfsOwner)> =
+            owners.filter(|(file, owner)| is_outdated(*owner) && self.takes_releases_in(file.volume, client)).collect();
         if !outdated.is_empty() {
             tracing::info!(%client, "an NFS 3 client has restarted, so its locks are freed");
         }
-        for batch in outdated.chunks(UNLOCKED_AT_ONCE) {
+        for batch in outdated.chunks(SENT_AT_ONCE) {
             let unlock =
                 |(file, owner): &(FileKey, NfsOwner)| self.service.unlock_range(file.clone(), *owner, ByteRange::new(0, u64::MAX));
             futures::future::try_join_all(batch.iter().map(unlock)).await?;
@@ -115,10 +114,11 @@ impl Life {
         Ok(())
     }
 
-    async fn end_records(&self, is_meant: impl Fn(&NlmKey) -> bool + Send + 'static) -> Result<()> {
-        let keys: Vec<NlmKey> =
+    async fn end_records(&self, client: SocketAddr, is_meant: impl Fn(&NlmKey) -> bool + Send + 'static) -> Result<()> {
+        let mut keys: Vec<NlmKey> =
             self.service.read_table(move |state| state.nlm_records().keys().copied().filter(is_meant).collect()).await?;
-        for batch in keys.chunks(UNLOCKED_AT_ONCE) {
+        keys.retain(|key| self.takes_releases_in(key.file().volume, client));
+        for batch in keys.chunks(SENT_AT_ONCE) {
             futures::future::try_join_all(batch.iter().map(|key| self.service.change_nlm_record(*key, NlmStep::End))).await?;
         }
         Ok(())

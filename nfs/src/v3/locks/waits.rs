@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Verdict;
 use super::decode::{GRANTED, Request};
-use super::records::{Ends, Following};
+use super::records::{CallAddresses, Following};
 use crate::life::Life;
 use crate::v3::callback::LockManager;
 use crate::v3::machine::Machine;
@@ -91,12 +91,12 @@ impl Request {
 /// True if another machine at the same address waits under the same number for the same bytes.
 ///
 /// A client does not compare the host name in a callback, so either machine could take the lock.
-fn has_double(state: &State, key: NlmKey) -> bool {
-    let looks = |key: NlmKey| {
-        let Ends { client, server } = Ends::of(state.nlm_record(key)?)?;
+fn has_lookalike_waiter(state: &State, key: NlmKey) -> bool {
+    let callback_identity = |key: NlmKey| {
+        let CallAddresses { client, server } = CallAddresses::of(state.nlm_record(key)?)?;
         Some((client.ip(), server, Process::of(key.owner().owner).0.svid, key.lock()?.range))
     };
-    state.nlm_keys_on(&key.file()).any(|other| other != key && looks(other) == looks(key))
+    state.nlm_keys_on(&key.file()).any(|other| other != key && callback_identity(other) == callback_identity(key))
 }
 
 impl Waiting {
@@ -104,7 +104,7 @@ impl Waiting {
     async fn hand_over(&self) -> files::Result<()> {
         let key = self.following.key;
         let client = self.machine.address;
-        if self.life.service.read_table(move |state| has_double(state, key)).await? {
+        if self.life.service.read_table(move |state| has_lookalike_waiter(state, key)).await? {
             return self.await_claim().await;
         }
         let manager = match LockManager::connect(self.machine.server, client).await {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use identity::Sid;
 use identity::domain::{Named, Query, look_up};
-use lease::{CATALOG_CHANGE_BYTES_MAX, Catalog, Order, SERVING_SINCE};
+use lease::{CATALOG_CHANGE_BYTES_MAX, Catalog, MANAGE_GIDS_SINCE, Order, SERVING_SINCE};
 use raft::Consistency;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
@@ -102,14 +102,18 @@ impl CatalogNode {
 
     /// Fails while a member may be too old to follow a change of the catalog.
     pub(crate) async fn require_rule_level(&self) -> Result<(), Status> {
+        self.require_level(SERVING_SINCE).await
+    }
+
+    async fn require_level(&self, needed: u32) -> Result<(), Status> {
         let mut progress = self.coordinator.progress();
-        let has_risen = progress.wait_for(|progress| progress.rule_level >= SERVING_SINCE);
+        let has_risen = progress.wait_for(|progress| progress.rule_level >= needed);
         if timeout(FIRST_RAISE_WITHIN, has_risen).await.is_ok_and(|risen| risen.is_ok()) {
             return Ok(());
         }
         let level = progress.borrow().rule_level;
         Err(Status::failed_precondition(format!(
-            "this needs rule level {SERVING_SINCE}, but the cluster follows level {level}: tenure status says which member holds it back"
+            "this needs rule level {needed}, but the cluster follows level {level}: tenure status says which member holds it back"
         )))
     }
 
@@ -134,6 +138,10 @@ impl CatalogNode {
                 return Err(Status::deadline_exceeded("the cluster has not taken the change in time"));
             }
             let (draft, drafted) = prepare(Draft::new(catalog.clone())).await?;
+            let manages_gids = |share: &Record| share.list(key::NFS).iter().any(|network| network.contains("manage_gids"));
+            if draft.changed().any(|(_, record)| record.is_some_and(manages_gids)) {
+                self.require_level(MANAGE_GIDS_SINCE).await?;
+            }
             let Some(change) = aside(move || draft.into_change(id).map(lease::CatalogChange::into_orders)).await? else {
                 return Ok((catalog, Some(drafted)));
             };
