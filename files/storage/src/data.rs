@@ -2,6 +2,7 @@
 
 pub(crate) mod copy;
 pub(crate) mod flush;
+pub(crate) mod folder_syncs;
 pub(crate) mod host_file;
 pub(crate) mod late_errors;
 pub(crate) mod read;

@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use crate::cache::Items;
 use crate::cache::name_cache::NameCache;
 use crate::cluster::Cluster;
+use crate::data::folder_syncs::{FolderSyncs, SyncQueue};
 use crate::error::{Error, Result};
 use crate::metadata::generation::Generations;
 use crate::metadata::graveyard::Graveyard;
@@ -72,6 +73,7 @@ struct Inner {
     /// The attribute with Samba's ACLs, if an operator has named it.
     acl_attribute: OnceLock<String>,
     failed_write_backs: AtomicU64,
+    folder_syncs: FolderSyncs,
     /// See [`note_use`](Volume::note_use).
     was_used: AtomicBool,
     /// The time at which [`unused_for`](Volume::unused_for) has last found `was_used` set.
@@ -196,6 +198,7 @@ impl Volume {
             node_user,
             acl_attribute: OnceLock::new(),
             failed_write_backs: AtomicU64::new(0),
+            folder_syncs: FolderSyncs::default(),
             was_used: false.into(),
             used_at: Mutex::new(Instant::now()),
         })))
@@ -204,6 +207,10 @@ impl Volume {
     /// How often a sync or a close has reported that accepted writes may be lost.
     pub fn failed_write_backs(&self) -> u64 {
         self.0.failed_write_backs.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn sync_queue(&self, folder: FileId) -> Arc<SyncQueue> {
+        self.0.folder_syncs.queue_of(folder)
     }
 
     /// Counts the error of a sync or a close, unless the file is only deleted, or the file system

@@ -12,6 +12,7 @@ use crate::handle::Handle;
 use crate::metadata::stat::Kind;
 use crate::mount;
 use crate::mutation::Mutation;
+use crate::names::named::ChangedFolders;
 use crate::sys::{self, fsync};
 
 impl Handle {
@@ -154,7 +155,7 @@ impl Handle {
         self.sync_all(&self.file)?;
         // The node has just made the name itself, so its cache has the folder that needs the sync.
         match self.locate_as_cached() {
-            Ok((folder, _)) => sync_folder(folder),
+            Ok((folder, _)) => ChangedFolders::of(&[&folder]).sync(),
             // Another client has already renamed or deleted it, and has synced that if it had to.
             Err(Error::NotFound) => Ok(()),
             Err(error) => Err(error),

@@ -10,6 +10,7 @@ use super::name::Name;
 use super::object::Special;
 use super::path::SmbPath;
 use crate::data::flush::sync_folder;
+use crate::data::folder_syncs::SyncQueue;
 use crate::error::{Error, Result};
 use crate::handle::Handle;
 use crate::metadata::stat::Kind;
@@ -36,7 +37,7 @@ pub enum Named<'a> {
 
 /// The folders whose entries a call has changed.
 #[derive(Debug, Default)]
-pub struct ChangedFolders(pub(crate) Vec<Arc<File>>);
+pub struct ChangedFolders(pub(crate) Vec<(Arc<File>, Arc<SyncQueue>)>);
 
 /// Says whether the node may still change files. A change asks right before its system call, since it may have waited for a lock.
 pub type Permit<'a> = &'a dyn Fn() -> bool;
@@ -59,12 +60,12 @@ impl ChangedFolders {
     pub(crate) fn of(folders: &[&Directory]) -> ChangedFolders {
         let mut folders = folders.to_vec();
         folders.dedup_by_key(|folder| folder.id);
-        ChangedFolders(folders.into_iter().map(|folder| Arc::clone(&folder.fd)).collect())
+        ChangedFolders(folders.into_iter().map(|folder| (Arc::clone(&folder.fd), folder.volume().sync_queue(folder.id))).collect())
     }
 
     /// Returns once the change is on the disk.
     pub fn sync(&self) -> Result<()> {
-        self.0.iter().try_for_each(sync_folder)
+        self.0.iter().try_for_each(|(folder, queue)| queue.share(|| sync_folder(folder)))
     }
 }
 

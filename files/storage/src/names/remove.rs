@@ -56,7 +56,7 @@ impl Handle {
             permitted(permit)?;
             self.unlink_stream()?;
             let folder = self.volume.stream_directory(self.id)?.map_or_else(|| self.volume.streams().try_clone(), Ok)?;
-            return Ok(ChangedFolders(vec![Arc::new(folder.into())]));
+            return Ok(ChangedFolders(vec![(Arc::new(folder.into()), Arc::default())]));
         }
         until_not_moved(|| {
             let (parent, name) = self.locate_as_cached()?;

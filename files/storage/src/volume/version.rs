@@ -56,6 +56,7 @@ impl Volume {
             node_user: self.node_user(),
             acl_attribute: self.0.acl_attribute.clone(),
             failed_write_backs: 0.into(),
+            folder_syncs: crate::data::folder_syncs::FolderSyncs::default(),
             was_used: false.into(),
             used_at: std::time::Instant::now().into(),
         })))
