@@ -142,8 +142,10 @@ impl Tls {
         let mut result = Ok(());
         // Under the lock, so that an earlier read cannot replace a later one.
         self.current.send_if_modified(|now| {
+            if now.is_in(&self.folder) {
+                return false;
+            }
             match Credentials::read(&self.folder).and_then(|read| read.replaces(now, who, &self.folder)) {
-                Ok(read) if read.files == now.files => false,
                 Ok(read) => {
                     tracing::info!(folder = %self.folder.display(), "the certificates have changed and are used from now on");
                     *now = Arc::new(read);
@@ -156,6 +158,13 @@ impl Tls {
             }
         });
         result
+    }
+
+    /// True if the files have not changed since they were read. Unlike a new read, this check
+    /// computes nothing with the keys.
+    #[doc(hidden)]
+    pub fn is_current(&self) -> bool {
+        self.current.borrow().is_in(&self.folder)
     }
 
     /// Judges all certificates by this policy from now on, also those of open connections.

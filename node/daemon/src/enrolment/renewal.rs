@@ -1,5 +1,6 @@
 //! A member keeps the files of its two certificates as the catalog wants them, and reports their state there. Each step can be repeated after a crash.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -30,10 +31,16 @@ struct Wanted {
     restrictions: Restrictions,
 }
 
-impl Folder {
-    fn read(path: PathBuf, holder: Role) -> Folder {
-        let (trusted, own) =
-            (std::fs::read_to_string(path.join("ca.crt")).unwrap_or_default(), Tls::load(&path).ok().map(|tls| tls.own()));
+/// The certificates that the node has last read in each folder.
+#[derive(Default)]
+pub(crate) struct Loaded(BTreeMap<PathBuf, Tls>);
+
+impl Loaded {
+    fn read(&mut self, path: PathBuf, holder: Role) -> Folder {
+        let trusted = std::fs::read_to_string(path.join("ca.crt")).unwrap_or_default();
+        let tls = self.0.remove(&path).filter(Tls::is_current).or_else(|| Tls::load(&path).ok());
+        let own = tls.as_ref().map(Tls::own);
+        self.0.extend(tls.map(|tls| (path.clone(), tls)));
         Folder { path, holder, trusted, own }
     }
 }
@@ -105,9 +112,9 @@ impl CatalogNode {
         Record::find(catalog, Kind::Machine, &name).unwrap_or_else(|| Record::new(Kind::Machine, name))
     }
 
-    pub(crate) async fn keep_certificates(&self, tls: &Tls, top: &Path) -> Result<(), String> {
+    pub(crate) async fn keep_certificates(&self, tls: &Tls, top: &Path, loaded: &mut Loaded) -> Result<(), String> {
         let node = Role::Node(self.config.node);
-        let read = || [Folder::read(top.to_owned(), node), Folder::read(top.join(OPERATOR_FOLDER), Role::Admin)];
+        let mut read = || [loaded.read(top.to_owned(), node), loaded.read(top.join(OPERATOR_FOLDER), Role::Admin)];
         let applied = self.applied();
         let Some(wanted) = self.wanted(&applied) else { return Ok(()) };
         let (folders, reported) = (read(), self.machine(&applied));

@@ -7,6 +7,7 @@ use raft::types::{Member, NodeId};
 use raft::{MemberStatus, Role};
 use tenure_catalog::{Draft, Kind, Record, key};
 
+use super::renewal::Loaded;
 use crate::catalog::CatalogNode;
 
 /// The pause between two rounds.
@@ -25,6 +26,7 @@ impl CatalogNode {
     pub(crate) async fn keep_up(self: Arc<Self>) {
         let (Some(tls), Some(folder)) = (&self.options.tls, &self.config.tls) else { return };
         let (mut founded, mut logged, mut round, mut seen) = (false, None, 0, lease::Catalog::default());
+        let mut loaded = Loaded::default();
         loop {
             tenure_sdk::aligned::sleep_until_next(EVERY).await;
             let Some(leader) = self.coordinator.leader().borrow().as_ref().map(|(leader, _)| *leader) else { continue };
@@ -37,7 +39,10 @@ impl CatalogNode {
                 let has_changed = [Kind::Authority, Kind::Revoked].iter().any(|kind| catalog.may_differ(&seen, *kind as u8));
                 round = if has_changed { 0 } else { (round + 1) % ROUNDS_PER_LOOK };
                 if round == 0 {
-                    kept = self.keep_certificates(tls, folder).await.map_err(|why| format!("cannot renew the certificates: {why}"));
+                    kept = self
+                        .keep_certificates(tls, folder, &mut loaded)
+                        .await
+                        .map_err(|why| format!("cannot renew the certificates: {why}"));
                 }
                 seen = catalog;
                 if leader == self.config.node {

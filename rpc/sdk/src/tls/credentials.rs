@@ -21,11 +21,12 @@ use super::{Shown, TlsError};
 
 /// What speaks HTTP/2 says so.
 const PROTOCOL: &[u8] = b"h2";
+const FILES: [&str; 3] = ["ca.crt", "tls.crt", "tls.key"];
 
 /// Certificates, ready for use.
 pub(super) struct Credentials {
     /// The bytes of the three files.
-    pub(super) files: [Vec<u8>; 3],
+    files: [Vec<u8>; 3],
     pub(super) authorities: Vec<CertificateDer<'static>>,
     chain: Vec<CertificateDer<'static>>,
     own: OnceLock<Peer>,
@@ -42,7 +43,7 @@ pub(super) struct Credentials {
 
 impl Credentials {
     pub(super) fn read(folder: &Path) -> Result<Credentials, TlsError> {
-        let [authority, own, key] = ["ca.crt", "tls.crt", "tls.key"].map(|name| folder.join(name));
+        let [authority, own, key] = FILES.map(|name| folder.join(name));
         let files = [contents(&authority)?, contents(&own)?, contents(&key)?];
         let wrong = |path: &Path, why: &dyn std::fmt::Display| TlsError::Wrong { path: path.to_owned(), why: why.to_string() };
         let (authorities, chain) = (certificates(&authority, &files[0])?, certificates(&own, &files[1])?);
@@ -100,6 +101,11 @@ impl Credentials {
             chain,
             own: OnceLock::new(),
         })
+    }
+
+    /// True if the folder's files are still those that were read.
+    pub(super) fn is_in(&self, folder: &Path) -> bool {
+        FILES.iter().zip(&self.files).all(|(name, known)| contents(&folder.join(name)).is_ok_and(|found| found == *known))
     }
 
     /// Passes if it is of the same cluster and names who runs under it, as the one before did. Others whom that named may have gone.
