@@ -73,6 +73,11 @@ impl Config {
         }
     }
 
+    /// The pause between two heartbeats to a learner. It holds no election, so it needs fewer than a voter.
+    pub(crate) fn learner_heartbeat(&self) -> Duration {
+        self.election_timeout_max
+    }
+
     /// The newest level of the lease rules that this node takes part in.
     pub(crate) fn newest_rules(&self) -> u32 {
         self.rule_level.min(lease::RULE_LEVEL)

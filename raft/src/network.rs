@@ -19,6 +19,7 @@ use openraft::raft::{
 };
 use openraft::type_config::alias::WatchReceiverOf;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use crate::codec::peer::PeerMessage;
 use crate::error::TransportError;
@@ -59,6 +60,8 @@ pub(crate) struct Links {
     left_behind: Arc<AtomicU64>,
     pace: Pace,
     pub(crate) members: Members,
+    /// The pause between two heartbeats to a learner.
+    pub(crate) learner_heartbeat: Duration,
 }
 
 impl Links {
@@ -70,7 +73,8 @@ impl Links {
         left_behind: Arc<AtomicU64>,
         pace: Pace,
     ) -> Links {
-        Links { node, transport, append_timeout, snapshot_timeout, left_behind, pace, members: Members::default() }
+        let (members, learner_heartbeat) = Default::default();
+        Links { node, transport, append_timeout, snapshot_timeout, left_behind, pace, members, learner_heartbeat }
     }
 
     fn link(&self, target: NodeId, member: &Member, purpose: Purpose) -> Link {
@@ -85,6 +89,8 @@ impl Links {
             snapshot_timeout: self.snapshot_timeout,
             snapshot_pause: SNAPSHOT_PAUSE_MIN,
             heartbeat_intervals: 1,
+            learner_heartbeat: self.learner_heartbeat,
+            next_learner_heartbeat: Instant::now(),
             left_behind: Arc::clone(&self.left_behind),
             pace: self.pace.clone(),
         }
@@ -127,6 +133,8 @@ pub(crate) struct Link {
     ///
     /// A heartbeat that is lost delays the next one by that time, so the number rises only after a timeout.
     heartbeat_intervals: u32,
+    learner_heartbeat: Duration,
+    next_learner_heartbeat: Instant,
     left_behind: Arc<AtomicU64>,
     pace: Pace,
 }
@@ -224,7 +232,11 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendResult<TypeConfig>, RpcError> {
-        let (interval, begun) = (option.hard_ttl(), tokio::time::Instant::now());
+        if self.pace.is_learner(self.target) {
+            unhurried(tokio::time::sleep_until(self.next_learner_heartbeat)).await;
+        }
+        let (interval, begun) = (option.hard_ttl(), Instant::now());
+        self.next_learner_heartbeat = begun + self.learner_heartbeat;
         let calling = self.call(Verb::Heartbeat, RPCTypes::AppendEntries, &rpc, interval * self.heartbeat_intervals);
         let result = unhurried(calling).await;
         self.heartbeat_intervals =

@@ -133,6 +133,11 @@ impl Pace {
         effects.iter().filter_map(|effect| known.attached.get(&effect.server().0)).for_each(|node| known.hurry(*node));
     }
 
+    pub(crate) fn is_learner(&self, node: NodeId) -> bool {
+        let known = self.0.lock();
+        known.followers.contains_key(&node) && !known.voters.contains(&node)
+    }
+
     /// Ends the pause of all followers.
     pub(crate) fn hurry_all(&self) {
         self.0.lock().followers.values().for_each(|follower| follower.hurry.notify_one());

@@ -65,7 +65,7 @@ pub struct MemberStatus {
     pub matched: Option<u64>,
     /// How many entries it is behind the leader's log. Known on the leader only.
     pub lag: Option<u64>,
-    /// Whether the leader has heard of it within one election timeout. Known on the leader only.
+    /// Whether the leader has heard of it within one election timeout, or three for a learner. Known on the leader only.
     pub reachable: Option<bool>,
 }
 
@@ -167,18 +167,20 @@ impl View<'_> {
             role,
             matched: matched.flatten(),
             lag: matched.map(|index| last.saturating_sub(index.map_or(0, |index| index + 1))),
-            reachable: self.reachable(node),
+            reachable: self.reachable(node, role),
         }
     }
 
     /// Whether the leader has heard of a member within the time after which that member would look for another leader.
-    fn reachable(&self, node: NodeId) -> Option<bool> {
+    fn reachable(&self, node: NodeId, role: Role) -> Option<bool> {
         let heartbeats = self.metrics.heartbeat.as_ref()?;
         if node == self.config.node {
             return Some(true);
         }
         let heard = heartbeats.get(&node).copied().flatten();
-        Some(heard.is_some_and(|at| at.elapsed() <= self.config.election_timeout_max))
+        // A learner's heartbeat waits for one pause after consensus has stamped it, and the next one for another.
+        let pauses = if role == Role::Learner { self.config.learner_heartbeat() * 2 } else { std::time::Duration::ZERO };
+        Some(heard.is_some_and(|at| at.elapsed() <= self.config.election_timeout_max + pauses))
     }
 
     /// The sets of voters of which each has to have a majority: two while they are being changed.

@@ -45,7 +45,7 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
     let opened = Machine::open(machine_config(&config), checkpoint, snapshots.clone(), logged).await?;
     let Opened { machine, keeper, refills, waiters, progress } = opened;
     let (pace, machine) = (machine.pace.clone(), machine.observed(host.observer));
-    let links = Links::new(
+    let mut links = Links::new(
         config.node,
         Arc::clone(&transport),
         APPEND_TIMEOUT_MIN.max(config.election_timeout_max * 2),
@@ -53,6 +53,7 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
         keeper.left_behind(),
         pace.clone(),
     );
+    links.learner_heartbeat = config.learner_heartbeat();
     let members = Arc::clone(&links.members);
     let raft = Raft::new(config.node, Arc::new(raft_config(&config)?), links, log.clone(), machine)
         .await
