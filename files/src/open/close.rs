@@ -16,6 +16,14 @@ use crate::share::Cost;
 use crate::terms::CreateOptions;
 
 impl Open {
+    /// Closes an open that the node has made for its own use. No client waits for that, so the
+    /// close shares a log entry with the node's next request.
+    #[boxed]
+    pub async fn close_idle(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
+        self.is_idle.store(true, Ordering::Relaxed);
+        self.close(caller).await
+    }
+
     /// Closes the open at its client's request. After a write or a deletion, the last reference closes the descriptor before the answer.
     ///
     /// The open ends even if the file system reports that a write has failed. The client then gets that error.
@@ -147,7 +155,12 @@ impl Open {
                 caller.service.table.operate(caller.session, id, operation).await.ok();
             }
         }
-        let closed = caller.service.table.close(caller.session, id).await.map_err(Error::from);
+        let closed = if self.is_idle.load(Ordering::Relaxed) {
+            Box::pin(caller.service.close_with_next_request(caller.session, id)).await
+        } else {
+            caller.service.table.close(caller.session, id).await
+        };
+        let closed = closed.map_err(Error::from);
         *may_stay = closed == Err(Error::Unavailable) && self.is_kept();
         let delete = closed?;
         if self.is_stream() && !delete {

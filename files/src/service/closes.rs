@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use lease::{Command, FileKey, Folder, OpenId, Outcome, SessionId, Subject};
 use parking_lot::Mutex;
-use tenure_sdk::PendingCall;
+use tenure_sdk::{CallError, PendingCall};
 
 use super::Service;
 use crate::open::Open;
@@ -47,6 +47,15 @@ impl Service {
             tokio::spawn(Arc::clone(self).follow_closes());
         }
         true
+    }
+
+    /// Closes an open together with the node's next request. True if its file is to be deleted.
+    pub(crate) async fn close_with_next_request(&self, session: SessionId, open: OpenId) -> Result<bool, CallError> {
+        let is_in_table = self.table.with_custodian(|custodian, _| custodian.has_open(open)) == Some(false);
+        match is_in_table.then(|| self.table.defer(&Command::Close { session, open }, &[])).flatten() {
+            Some(closing) => Ok(matches!(closing.finish().await?, (_, Outcome::Closed { delete: true }))),
+            None => self.table.close(session, open).await,
+        }
     }
 
     /// Takes up the table's answers to the closes of the last moment.

@@ -116,7 +116,8 @@ impl Service {
             if is_over && let Some(Lease { state, .. }) = leases.remove(&file) {
                 // The close is sent before the node's next request for this lock, which would otherwise break this lease.
                 let LeaseState::Idle(Lock { session, open, .. }, _) = state else { return };
-                break self.table.begin_call(&Command::Close { session, open });
+                let close = Command::Close { session, open };
+                break self.table.defer(&close, &[]).map_or_else(|| self.table.begin_call(&close), Ok);
             }
         };
         if let Ok(closing) = idle

@@ -312,9 +312,11 @@ impl Life {
         if following.as_ref().is_some_and(|following| !following.own.stop.is_cancelled() || machine.has_left.is_cancelled()) {
             return;
         }
+        let is_idle = !transient.retired.is_cancelled();
         let Some(open) = Arc::into_inner(transient).and_then(|transient| transient.open.into_inner()) else { return };
         let share = Arc::clone(&open.share);
-        match open.close(caller).await {
+        let closed = if is_idle { open.close_idle(caller).await } else { open.close(caller).await };
+        match closed {
             Ok(()) | Err(Error::Rejected(Rejection::NoSuchSession | Rejection::NoSuchOpen)) => {}
             Err(error) => {
                 tracing::warn!(%file, %error, "cannot close a file of an NFS 3 client; clients will send their writes again");

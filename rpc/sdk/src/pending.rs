@@ -138,7 +138,8 @@ impl Table {
         Some(*since + if self.is_awaited { DEFERRED_WHILE_AWAITED } else { DEFERRED_FOR })
     }
 
-    fn end_lingering(&mut self) {
+    /// Sends all deferred requests now.
+    pub(super) fn end_lingering(&mut self) {
         let lingering = self.lingering.take().into_iter().flat_map(|(_, sequences)| sequences);
         self.unsent.extend(lingering.filter(|sequence| self.owed.contains(sequence)));
     }

@@ -25,6 +25,10 @@ impl Session {
                 tracing::warn!(server = %self.options.server, index, "ignoring a delivery that the SDK cannot decode");
                 continue;
             };
+            if matches!(told, Told::Break(_) | Told::OplockBreak(_) | Told::Recall(_)) {
+                // Another client waits, and a deferred close may end its wait.
+                self.table.end_lingering();
+            }
             match told {
                 Told::Reply { sequence, answer } => self.on_reply(index, sequence, answer),
                 Told::Parked { sequence } => self.on_parked(index, sequence),
