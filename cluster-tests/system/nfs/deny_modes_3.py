@@ -41,6 +41,24 @@ def check_deny_modes() -> None:
             windows.share(file, READING, denied)
             equal(smb_writes("replaced"), expected)
 
+    def it_stays_if_its_replacement_is_refused() -> None:
+        file = new_file("narrow")
+        windows.share(file, READING, WRITING)
+        rival.share(file, READING, NOTHING)
+        equal(outcome(windows.share, file, READING, BOTH), "DENIED")
+        equal(smb_writes("narrow"), SHARING_VIOLATION)
+
+    def a_port_that_the_share_refuses_cannot_end_it() -> None:
+        """The raw client has a port above 1023, like any user of a machine."""
+        file = new_file("secure")
+        windows.share(file, READING, WRITING)
+        cluster.open_share("other", EXPORTED, "nfs3=true")
+        cluster.do("share", "set", "office", f"{EXPORTED}(secure)", "--yes")
+        assert outcome(windows.unshare, file) != "OK"
+        cluster.do("share", "set", "office", EXPORTED, "--yes")
+        windows.unshare(file)
+        equal(smb_writes("secure"), OK)
+
     def an_operator_or_a_reboot_ends_it() -> None:
         for name in ("closed", "rebooted"):
             windows.share(new_file(name), BOTH, BOTH)
@@ -69,4 +87,5 @@ def check_deny_modes() -> None:
         host = cluster.open_share("office", EXPORTED, "nfs3=true")
         windows, rival = Nfs3(UIDS["alice"]), Nfs3(UIDS["bob"], cluster.host(2), "127.0.0.21")
         smb = cluster.connect(2, "office")
-        each(it_binds_others_and_not_its_own_machine, an_smb_open_refuses_it, a_further_request_of_its_owner_replaces_it, an_operator_or_a_reboot_ends_it, it_outlives_its_node)
+        each(it_binds_others_and_not_its_own_machine, an_smb_open_refuses_it, a_further_request_of_its_owner_replaces_it, it_stays_if_its_replacement_is_refused)
+        each(an_operator_or_a_reboot_ends_it, it_outlives_its_node, a_port_that_the_share_refuses_cannot_end_it)
