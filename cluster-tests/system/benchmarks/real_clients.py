@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable
 from functools import partial
 
-from harness.guest import guest
+from harness.guest import guest, with_background_packets
 from harness.host import until
 from harness.raw_smb import (
     DISPOSITION,
@@ -46,25 +46,31 @@ tar cf /run/tree.tar -C /run/tree .
 echo 'for (1..100) { open(my $file, ">", "tree/new") or die; print $file "x" x 9000; close $file; rename("tree/new", "tree/doc") or die }' >/run/save.pl
 echo 'for (1..100) { rename("tree/doc", "tree/cod") && rename("tree/cod", "tree/doc") or die }' >/run/rename.pl
 clock() {
-    mount -t cifs "//$1/share" /run/m -o user=alice,pass=secret,vers=3.1.1 || return
+    mount $1 /run/m || return
     local begun=$EPOCHREALTIME
     (cd /run/m && eval "$3") >/dev/null && umount /run/m && echo "took|$2|$1|$begun|$EPOCHREALTIME"
 }
 """
 WINDOWS_FILES = 100
+GUEST = 113
 
 
 def linux(hosts: list[str], rounds: int) -> Times:
-    """Linux in user mode. The clusters take turns."""
-    steps = [f"clock {host} '{row}' '{command}'" for _ in range(rounds) for host in hosts for row, command in LINUX_ROWS.items()]
-    with guest(113, "\n".join([LINUX, *steps, "echo ended", "sleep infinity"])) as own:
+    """Linux' SMB client. The clusters take turns."""
+    return linux_mounts([f"-t cifs -o user=alice,pass=secret,vers=3.1.1 //{host}/share" for host in hosts], rounds)
+
+
+def linux_mounts(mounts: list[str], rounds: int) -> Times:
+    """Linux in user mode. Each of `mounts` has the arguments of mount(8), and they take turns."""
+    steps = [f"clock '{mount}' '{row}' '{command}'" for _ in range(rounds) for mount in mounts for row, command in LINUX_ROWS.items()]
+    with guest(GUEST, "\n".join([LINUX, *steps, "echo ended", "sleep infinity"])) as own, with_background_packets(GUEST):
         until("the client has ended", lambda: "ended" in (own / "output").read_text(), seconds=300 * rounds)
     took = [line.split("|")[1:] for line in (own / "output").read_text().splitlines() if line.startswith("took")]
     assert len(took) == len(steps), (own / "output").read_text()
     times: dict[tuple[str, str], list[float]] = defaultdict(list)
-    for row, host, begun, ended in took:
-        times[row, host].append(float(ended) - float(begun))
-    return {row: [statistics.median(times[row, host]) for host in hosts] for row in LINUX_ROWS}
+    for row, mount, begun, ended in took:
+        times[row, mount].append(float(ended) - float(begun))
+    return {row: [statistics.median(times[row, mount]) for mount in mounts] for row in LINUX_ROWS}
 
 
 def as_windows(client: Smb, name: str, access: int, how: int, request: Callable[[bytes], object]) -> None:
