@@ -61,7 +61,7 @@ pub struct Inode {
     entry: Entry,
     /// The metadata that the lookup has read, for as long as it is valid.
     lookup_metadata: Option<LookupMetadata>,
-    /// The client's open, if it has written the file through that.
+    /// The client's open, if it has made or written the file through that.
     writer: Option<OpenId>,
     /// The open of the client's delegation.
     delegation: Option<OpenId>,
@@ -119,7 +119,7 @@ impl Open {
     /// The open file, which may have been deleted. None if the client has opened it through another share, or through a former one.
     pub fn inode_in(&self, share: &Arc<Share>) -> Option<Inode> {
         let is_same = self.share.config().share == share.config().share && self.share.is_current();
-        let writer = self.handle.has_written().then_some(self.id);
+        let writer = (self.handle.has_written() || self.handle.has_new_name()).then_some(self.id);
         let entry = Entry::File(Arc::clone(&self.handle));
         let share = share.view_at(|| self.handle.path(), false)?;
         is_same.then(|| Inode {
