@@ -48,6 +48,7 @@ mod size;
 mod stranded;
 mod table;
 mod tally;
+mod ticks;
 mod touched;
 mod who;
 mod writers;

@@ -16,7 +16,7 @@ pub struct Progress {
     pub applied: Option<LogId>,
     /// Log time after it.
     pub now: LogTime,
-    /// When something in the state expires next, in log time.
+    /// The next deadline that needs an entry of its own, in log time.
     pub next_deadline: Option<LogTime>,
     /// The settings that hold after it.
     pub settings: Arc<Settings>,

@@ -10,8 +10,8 @@ use crate::clock::LogClock;
 /// Decides when the next `Tick` is due. What it expires is decided by the state, so a tick too many does no harm; one too few would
 /// leave a client waiting for a break that has timed out.
 ///
-/// While anything in the state has a deadline, there is an entry every scan interval and one at each deadline. Every entry carries
-/// time, so other entries count as ticks. Two ticks are never in flight.
+/// While anything in the state has a deadline, there is an entry every scan interval and one at each deadline for which somebody may wait.
+/// Every entry carries time, so other entries count as ticks. Two ticks are never in flight.
 #[derive(Debug)]
 pub(crate) struct Ticker {
     scan_interval: Duration,

@@ -259,7 +259,8 @@ impl Open {
             return Ok(());
         }
         if self.look.as_ref().is_some_and(|look| !look.initialized()) {
-            return self.report_foreign(caller, operation).await;
+            let is_uncached = *operation == Operation::SetAttributes && caller.service.writes_alone(self).await;
+            return if is_uncached { Ok(()) } else { self.report_foreign(caller, operation).await };
         }
         let id = caller.service.known(caller.session, self).await?;
         match caller.answer_after_change(caller.service.table.begin_operation(caller.session, id, operation)).await {
@@ -300,7 +301,8 @@ impl Open {
             return answer;
         }
         let parent = self.handle.parent();
-        if self.share.config().answers_early() && *operation == Operation::SetAttributes {
+        // No other request of an NFS client is answered early, so a loan of the folder would not pay.
+        if self.share.config().answers_early() && !self.is_posix && *operation == Operation::SetAttributes {
             caller.service.prepare_attributes(self).await;
         }
         let access = ForeignAccess { file: self.key.clone(), parent: Some(parent), operation: operation.clone() };

@@ -3,7 +3,7 @@
 //! A lock is an open that shares nothing, of a file that does not exist. The table ends it with the life of its SMB server, so a node that dies or hangs
 //! holds up the others for seconds at most.
 //!
-//! A node keeps the lock of a folder's names for a moment after its use, under a lease with handle caching. Another node's open breaks that lease. The
+//! A node keeps the lock of a folder's names or of a file's attributes for a moment after its use, under a lease with handle caching. Another node's open breaks that lease. The
 //! lock never lapses without the node's word, because the table cannot know whether a call to the file system is under way.
 
 use std::collections::BTreeMap;

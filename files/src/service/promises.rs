@@ -30,13 +30,25 @@ impl Service {
 
     /// True if a change through this open breaks no lease on its folder. Under the folder's promise, the node's copy of the table shows them all.
     pub(crate) async fn spares_folder(&self, open: &Open) -> bool {
-        let (file, id, folder) = (open.key.clone(), open.id, Folder::beside(&open.key, open.handle.parent()));
+        let (file, id) = (open.key.clone(), open.id);
+        self.shows_of_folder(open, move |state, folder| state.spares_folder(&file, id, folder)).await
+    }
+
+    /// True if a client of this node writes the open's file under free use, and no client caches its
+    /// folder. Then nobody else caches the file's attributes.
+    pub(crate) async fn writes_alone(&self, open: &Open) -> bool {
+        self.table.writes_file_freely(&open.key) && self.shows_of_folder(open, lease::State::is_unleased).await
+    }
+
+    /// False unless this node's copy of the table has all leases on the open's folder, and passes the check.
+    async fn shows_of_folder(&self, open: &Open, check: impl FnOnce(&lease::State, Folder) -> bool + Send + 'static) -> bool {
+        let folder = Folder::beside(&open.key, open.handle.parent());
         if self.promise(Subject::leases(folder)).is_none() {
             return false;
         }
         // `deletes` has no answer if the server is attached to another node, whose table may be newer.
-        self.deletes(&file).await == Some(false)
-            && self.near.read(move |state| state.spares_folder(&file, id, folder)).await.is_some_and(|(_, spares)| spares)
+        self.deletes(&open.key).await == Some(false)
+            && self.near.read(move |state| check(state, folder)).await.is_some_and(|(_, passes)| passes)
     }
 
     /// Reports a deletion together with the next request.

@@ -127,6 +127,10 @@ impl Granted {
         matches!(self.phase, Phase::Young(_) | Phase::Standing)
     }
 
+    pub(super) fn is_done(&self) -> bool {
+        matches!(self.phase, Phase::Done(_))
+    }
+
     /// The change that this intent stands for. None if the intent does not stand, because its
     /// server's report then cannot end it.
     pub(super) fn as_standing_change(&self) -> Option<StandingChange<'_>> {

@@ -146,7 +146,7 @@ impl Machine {
         self.progress.send_replace(Progress {
             applied: self.applied,
             now: self.state.now(),
-            next_deadline: self.state.next_deadline(),
+            next_deadline: self.state.next_tick(),
             settings: self.state.settings_shared(),
             rule_level: self.state.rule_level(),
             deleting: self.state.deleting(),

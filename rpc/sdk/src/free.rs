@@ -88,12 +88,16 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> FreeUses<T> {
             self.opens.values_mut().for_each(|open| open.free = None);
             return;
         };
-        let first = (file.clone(), OpenId::new(0));
-        for (_, open) in self.of_file.range(first..).take_while(|(known, _)| known == file) {
-            if let Some(open) = self.opens.get_mut(open) {
+        for open in self.of_file(file) {
+            if let Some(open) = self.opens.get_mut(&open) {
                 open.free = None;
             }
         }
+    }
+
+    pub(crate) fn of_file(&self, file: &FileKey) -> Vec<OpenId> {
+        let first = (file.clone(), OpenId::new(0));
+        self.of_file.range(first..).take_while(|(known, _)| known == file).map(|(_, open)| *open).collect()
     }
 
     /// A request was answered that was first sent at this moment.

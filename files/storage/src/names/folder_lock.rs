@@ -57,7 +57,7 @@ impl Volume {
             Threads::refuse_superseded_job()?;
         }
         let turn = self.in_process_locks().wait(key, if cluster.is_some() { REMOTE_WAIT_MAX } else { WAIT_MAX });
-        let frequent = matches!(guarded, Guarded::Names);
+        let frequent = !matches!(guarded, Guarded::Streams);
         let table =
             cluster.map(|cluster| cluster.lock(FileKey { volume: self.id(), file: key, stream: None }, frequent)).transpose()?;
         Ok(Exclusive { host: cluster.is_none().then(|| exclusive(file)), table, turn })

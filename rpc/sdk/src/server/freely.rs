@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use lease::{OpenId, Operation};
+use lease::{FileKey, OpenId, Operation};
 
 use super::Server;
 
@@ -20,6 +20,13 @@ impl Server {
         let now = Instant::now();
         let writes = self.inner.free.lock().opens.writes_freely(open, now);
         writes && self.inner.fence.borrow().allows(now)
+    }
+
+    /// True if the server may write this file through some open without asking.
+    #[doc(hidden)]
+    pub fn writes_file_freely(&self, file: &FileKey) -> bool {
+        let opens = self.inner.free.lock().opens.of_file(file);
+        opens.into_iter().any(|open| self.writes_freely(open))
     }
 
     /// How many opens the server may use without asking.
