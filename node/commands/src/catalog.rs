@@ -18,7 +18,7 @@ use tenure_sdk::Admin;
 use super::consent;
 use super::remote::{Remote, cluster};
 
-pub(crate) use tenure_common::catalog_client::{CHANGE_WITHIN, Changed, Edit, Manner, make_change, submit};
+pub(crate) use tenure_common::catalog_client::{CHANGE_WITHIN, Changed, Edit, LACKS_CONSENT, Manner, make_change, submit};
 
 /// The options of every command that changes the catalog.
 #[derive(Debug, Args)]

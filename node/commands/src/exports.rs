@@ -22,7 +22,7 @@ use tenure_common::output::{self, Report};
 
 use self::clients::{Addresses, Client, look_up};
 use self::plan::Plan;
-use crate::catalog::{Changed, Changing, change};
+use crate::catalog::{Changed, Changing, LACKS_CONSENT, change};
 use crate::import::existing::Existing;
 use crate::import::mounts::Mount;
 
@@ -108,7 +108,7 @@ async fn add_shares(
             )));
         }
         match change(plan.document(), how, false).await {
-            Err(Failure::Refused(why) | Failure::Usage(why)) if plan.leave_out(&why) => {}
+            Err(Failure::Refused(why) | Failure::Usage(why)) if !why.starts_with(LACKS_CONSENT) && plan.leave_out(&why) => {}
             changed => break changed?,
         }
     };

@@ -15,6 +15,8 @@ use crate::output::{Report, count, printable};
 
 /// How long a node that has taken a change may work on it: it repeats the change after the loss of the leader, and waits for all nodes.
 pub const CHANGE_WITHIN: Duration = Duration::from_secs(120);
+/// The first words of the refusal that only `--yes` lifts.
+pub const LACKS_CONSENT: &str = "this change exposes files or deletes data, and there is no terminal to ask:";
 
 /// The result of a change, or of its dry run.
 #[derive(Debug, Serialize)]
@@ -220,7 +222,7 @@ fn result_unless_resend(
                 return Ok(None);
             }
             Err(Failure::Usage(format!(
-                "this change exposes files or deletes data, and there is no terminal to ask:\n{}Pass --yes to confirm. Nothing was changed",
+                "{LACKS_CONSENT}\n{}Pass --yes to confirm. Nothing was changed",
                 Changed::of(response, true).described()
             )))
         }

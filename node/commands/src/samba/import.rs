@@ -19,7 +19,7 @@ use super::idmap::Carried;
 use super::parameters::not_carried;
 use super::share::Share;
 use super::{member, server, usershares};
-use crate::catalog::{Changed, Changing, change};
+use crate::catalog::{Changed, Changing, LACKS_CONSENT, change};
 use crate::import::existing::Existing;
 use crate::import::mounts::Mount;
 
@@ -241,7 +241,7 @@ pub(crate) async fn import(file: &Path, mounts: &[Mount], how: &Changing) -> Res
     let mut changed = loop {
         let (shares, renamings) = nfs_shares.merged_with(&plan.shares);
         match change(plan.document(&records, shares), how, true).await {
-            Err(Failure::Refused(why) | Failure::Usage(why)) if plan.leave_out(&why) => {}
+            Err(Failure::Refused(why) | Failure::Usage(why)) if !why.starts_with(LACKS_CONSENT) && plan.leave_out(&why) => {}
             Err(failure) if plan.account.is_some() && !how.dry_run => {
                 return Err(failure.with(". Only the computer account is taken over"));
             }
