@@ -1,8 +1,12 @@
 """The deny modes that the NFS client of Windows sends with NLM (docs/inside-nfs3.md)."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 from harness.client import OK, status
-from harness.cluster import EXPORTED, UIDS, Cluster, put
+from harness.cluster import EXPORTED, NETWORK, UIDS, Cluster, put
 from harness.host import each, equal, until
+from harness.kinds import exporting
+from harness.machines import POOL, V4, holders
 from harness.raw import outcome
 from harness.raw_nfs import opaque, words
 from harness.raw_nfs3 import FREE_ALL, NLM, Nfs3, call_of
@@ -89,3 +93,25 @@ def check_deny_modes() -> None:
         smb = cluster.connect(2, "office")
         each(it_binds_others_and_not_its_own_machine, an_smb_open_refuses_it, a_further_request_of_its_owner_replaces_it, it_stays_if_its_replacement_is_refused)
         each(an_operator_or_a_reboot_ends_it, it_outlives_its_node, a_port_that_the_share_refuses_cannot_end_it)
+
+
+def check_its_holder_writes_while_the_next_node_takes_it_over() -> None:
+    def write(file: bytes) -> None:
+        Nfs3(UIDS["alice"], V4).write(file)
+
+    def move_the_address() -> None:
+        other = holders(V4)[0] % 3 + 1
+        cluster.move(V4, other)
+        until("the address has moved", lambda: holders(V4) == [other])
+
+    with exporting(POOL) as cluster:
+        host = cluster.add_share("office", f"{NETWORK}(insecure)", "nfs3=true")
+        until("a node has the address", lambda: holders(V4))
+        windows = Nfs3(UIDS["alice"], V4)
+        files = [windows.handle(f"office/{put(host / str(number)).name}") for number in range(20)]
+        for file in files:
+            windows.share(file, BOTH, BOTH)
+        for _ in range(3):
+            move_the_address()
+            with ThreadPoolExecutor(len(files)) as pool:
+                list(pool.map(write, files))

@@ -205,7 +205,14 @@ impl Attempt<'_> {
         };
         let open = transient.open.get_or_try_init(|| inode.open_transient(caller, purpose.request())).await;
         let open = match open.map_err(stale) {
-            Err(Status::SHARE_DENIED) if self.awaits_own_deny_mode(&inode.key()).await? => return Err(Status::DELAY),
+            Err(Status::SHARE_DENIED) => {
+                let is_awaited = self.awaits_own_deny_mode(&inode.key()).await?;
+                // The node may have taken the deny mode over since this request has looked for it.
+                let opens = self.machine.opens.0.lock();
+                let mut usable = opens.get(&inode.key()).into_iter().flatten().filter(fits).filter(|own| own.is_usable());
+                let has_come = usable.any(|own| own.deny_mode.is_some());
+                return Err(if is_awaited || has_come { Status::DELAY } else { Status::SHARE_DENIED });
+            }
             open => Arc::clone(open?),
         };
         Ok(InUse { transient, open })
