@@ -132,7 +132,7 @@ class Cluster(contextlib.ExitStack):
         self.set_up(1, "init", "--cluster", "nas")
         for node in range(2, count + 1):
             self.set_up(node, "join", self.do("token").strip())
-        self.insist("status", "--expect-voters", str(count - 1 + count % 2))
+        self.insist("status", "--expect-voters", str(min(5, count - 1 + count % 2)))
         for user, uid in UIDS.items():
             self.do("user", "add", user, f"uid={uid}", f"gid={uid}")
 
