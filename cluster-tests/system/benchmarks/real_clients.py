@@ -37,6 +37,7 @@ LINUX_ROWS = {
     "read 128 MiB": "cat large && rm large",
 }
 LINUX = """
+modprobe -qa -d /run nfsv3 nfsv4
 mkdir /run/m
 for folder in {1..12}; do
     mkdir -p /run/tree/a$((folder % 3))/b$folder

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use lease::{FileKey, OpenId, Operation};
+use lease::{Command, FileKey, OpenId, Operation, Outcome};
 use storage::{ChangedFolders, Handle};
 use tenure_boxed::boxed;
 
@@ -155,12 +155,7 @@ impl Open {
                 caller.service.table.operate(caller.session, id, operation).await.ok();
             }
         }
-        let closed = if self.is_idle.load(Ordering::Relaxed) {
-            Box::pin(caller.service.close_with_next_request(caller.session, id)).await
-        } else {
-            caller.service.table.close(caller.session, id).await
-        };
-        let closed = closed.map_err(Error::from);
+        let closed = self.close_in_table(caller, id).await;
         *may_stay = closed == Err(Error::Unavailable) && self.is_kept();
         let delete = closed?;
         if self.is_stream() && !delete {
@@ -180,6 +175,22 @@ impl Open {
             return if self.deletes() { Err(storage::Error::AccessDenied.into()) } else { Ok(()) };
         }
         self.delete_file(caller).await
+    }
+
+    /// True if the file is to be deleted now. The open has the `id` in the table.
+    async fn close_in_table(&self, caller: &Caller<'_>, id: OpenId) -> Result<bool> {
+        let (service, session) = (&caller.service, caller.session);
+        // A repeat of the request has to find its deletion in the log.
+        let may_be_early = !self.deletes() || caller.waiter.request_key().is_none();
+        if may_be_early
+            && let Some(Outcome::Closed { delete }) = service.table.answer_early(|| Command::Close { session, open: id })
+        {
+            return Ok(delete);
+        }
+        if self.is_idle.load(Ordering::Relaxed) {
+            return Ok(Box::pin(service.close_with_next_request(session, id)).await?);
+        }
+        Ok(service.table.close(session, id).await?)
     }
 
     /// Deletes the file whose last open is closed.
