@@ -80,5 +80,6 @@ def check_a_remote_mount_without_a_fence() -> None:
         lab.move(POOL[0], 2)
         copy, *others = files_in_each_state(lab, "cut")
         lab.kill_with_watchers(2)
+        lab.insist("fence", "confirm", "n2", "--yes")
         are_whole(lab, *others)
         is_reported(lab, copy)

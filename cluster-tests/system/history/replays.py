@@ -88,9 +88,8 @@ def renamed_file_is_kept(lab: Lab, path: Path) -> None:
     def rename() -> None:
         equal(Smb("bob", path.parent.name, HOSTS[2]).change_name(path.name, "backup"), "OK")
 
-    action = replay_after_kill(lab, path, overwrite(path, persistent()), meanwhile=rename)
-    equal(path.with_name("backup").read_bytes(), OLD)
-    equal((action, path.read_bytes()), (CREATED, b"new"))
+    equal(outcome(replay_after_kill, lab, path, overwrite(path, persistent()), "ftruncate", rename), "UNEXPECTED_IO_ERROR")
+    equal((path.with_name("backup").read_bytes(), path.exists()), (OLD, False))
 
 
 def deleted_file_is_made_again(lab: Lab, path: Path) -> None:

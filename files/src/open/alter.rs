@@ -105,6 +105,10 @@ impl Service {
             (aspect == Aspect::WriteTime && found != value, found)
         } else {
             let handle = match self.open_known(share, &intent.file, vec![Arc::clone(&intent.path)]).await {
+                // A program on the host has removed the file. A repeat must not empty the one that has its name now.
+                Err(storage::Error::NotFound) if matches!(aspect, Aspect::Size(_)) => {
+                    return Ok(IntentCommand::Repeat(RepeatCommand::ResolveAsUncertain { number, value }));
+                }
                 Err(storage::Error::NotFound) => return Ok(IntentCommand::Resolve { number, done: false }),
                 opened => opened?,
             };
