@@ -98,8 +98,8 @@ pub struct Open {
     /// The file had no other hard link when this open marked it for deletion.
     had_one_link_when_marked: AtomicBool,
     has_audited_write: AtomicBool,
-    /// No client waits for its close.
-    is_idle: AtomicBool,
+    /// Its close may wait for the node's next request.
+    defers_close: AtomicBool,
     /// The open may have made a change without a sync, also in an earlier session.
     has_skipped_sync: AtomicBool,
     kept: AtomicBool,
@@ -149,7 +149,7 @@ impl Open {
             has_locked: false.into(),
             had_one_link_when_marked: false.into(),
             has_audited_write: false.into(),
-            is_idle: false.into(),
+            defers_close: false.into(),
             has_skipped_sync: false.into(),
             kept,
             writes: OnceLock::new(),

@@ -120,6 +120,7 @@ impl Service {
         });
         service.shares.fencing.calls.supersede_jobs();
         tokio::spawn(Service::follow_intents(Arc::downgrade(&service), service.intent_counts.clone()));
+        tokio::spawn(Service::hurry_when_awaited(Arc::downgrade(&service), service.intent_counts.clone()));
         Ok((Arc::clone(&service), Notices::new(service, notices)))
     }
 

@@ -171,7 +171,7 @@ impl View<'_> {
         }
     }
 
-    /// Whether the leader has heard of a member within the time after which that member would look for another leader.
+    /// Whether the leader has heard of a member within the time after which a voter would look for another leader.
     fn reachable(&self, node: NodeId, role: Role) -> Option<bool> {
         let heartbeats = self.metrics.heartbeat.as_ref()?;
         if node == self.config.node {

@@ -2,6 +2,7 @@
 
 import os
 import re
+import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -12,8 +13,10 @@ from harness.guest import Linux, booted
 from harness.host import PATIENCE, each, equal, until
 from harness.kinds import LEASE_SECONDS, exporting
 from harness.machines import NODES, V4, holders
+from harness.raw_smb import MAY_TOUCH, Smb
 
 LOCK_NOT_GRANTED = 0xC0000055
+BASIC, NEW_YEAR_2020 = 4, 132223104000000000
 # Without a delegation, Linux would keep what it has cached for an hour.
 CACHED = "vers=4.2,actimeo=3600"
 # A signal interrupts this program's wait five times a second. Linux 6.12 then asks as a new owner.
@@ -82,6 +85,16 @@ def check_delegations_and_lock_callbacks() -> None:
         equal((is_delegated(point / "renamed"), linux.error((point / "deleted").read_bytes)), (False, "ENOENT"))
         equal(linux.call((point / "replaced").read_bytes), b"draft")
         linux.fails(f"cat {point}/private", 61002)
+
+    def a_new_time_from_smb_at_the_holders_node_recalls() -> None:
+        descriptor = cached("touched", os.O_RDWR)
+        linux.call(guest_calls.write, descriptor, b"new")
+        smb = Smb("alice", "data", V4)
+        smb.put("beside")
+        with smb.opened("touched", MAY_TOUCH) as file:
+            smb.set(file, BASIC, struct.pack("<16xQ16x", NEW_YEAR_2020))
+        equal(linux.run(f"stat --cached=never -c %Y {point}/touched"), "1577836800")
+        linux.call(os.close, descriptor)
 
     def a_holder_sees_its_own_changes() -> None:
         linux.call(os.close, cached("own"))
@@ -162,7 +175,7 @@ def check_delegations_and_lock_callbacks() -> None:
         with booted() as linux:
             point, other = linux.mount(f"{V4}:/data", CACHED), linux.mount(f"10.0.0.{away}:/data", CACHED)
             each(writers_of_both_protocols_recall, a_holder_writes_at_each_close_and_hands_in_its_locks, a_stat_of_another_client_gets_the_unsent_writes, changes_of_names_and_modes_recall, a_share_can_do_without)
-            each(abandoned_waits_keep_nobody_from_a_lock)
+            each(abandoned_waits_keep_nobody_from_a_lock, a_new_time_from_smb_at_the_holders_node_recalls)
             each(leaving_a_group_recalls, a_holder_sees_its_own_changes, waiters_get_a_lock_in_turn, a_waiter_is_called_when_an_smb_client_unlocks, caches_stay_right_after_their_nodes_death)
             each(a_closed_open_spares_the_cached_locks_of_other_files)
             cached("abandoned")

@@ -16,11 +16,11 @@ use crate::share::Cost;
 use crate::terms::CreateOptions;
 
 impl Open {
-    /// Closes an open that the node has made for its own use. No client waits for that, so the
+    /// Closes an open that the node has made for its own use. No client has asked for that, so the
     /// close shares a log entry with the node's next request.
     #[boxed]
     pub async fn close_idle(self: Arc<Self>, caller: &mut Caller<'_>) -> Result<()> {
-        self.is_idle.store(true, Ordering::Relaxed);
+        self.defers_close.store(true, Ordering::Relaxed);
         self.close(caller).await
     }
 
@@ -187,7 +187,7 @@ impl Open {
         {
             return Ok(delete);
         }
-        if self.is_idle.load(Ordering::Relaxed) {
+        if self.defers_close.load(Ordering::Relaxed) {
             return Ok(Box::pin(service.close_with_next_request(session, id)).await?);
         }
         Ok(service.table.close(session, id).await?)

@@ -259,7 +259,7 @@ impl Open {
             return Ok(());
         }
         if self.look.as_ref().is_some_and(|look| !look.initialized()) {
-            let is_uncached = *operation == Operation::SetAttributes && caller.service.writes_alone(self).await;
+            let is_uncached = *operation == Operation::SetAttributes && caller.service.are_attributes_uncached(self).await;
             return if is_uncached { Ok(()) } else { self.report_foreign(caller, operation).await };
         }
         let id = caller.service.known(caller.session, self).await?;

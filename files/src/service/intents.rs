@@ -94,17 +94,24 @@ impl Service {
         Err(storage::Error::Unavailable)
     }
 
+    /// Hurries the server's deferred requests while any request waits for an intent.
+    pub(super) async fn hurry_when_awaited(service: Weak<Service>, mut counts: watch::Receiver<IntentCounts>) {
+        let mut is_awaited = false;
+        while counts.wait_for(|now| now.is_awaited != is_awaited).await.is_ok() {
+            let Some(alive) = service.upgrade() else { return };
+            is_awaited = !is_awaited;
+            alive.table.set_awaited(is_awaited).await;
+        }
+    }
+
     /// Tells the table that this server supports intents and stranded opens. It also resolves the
-    /// intents of lost servers, and hurries its own for those who wait, until the incarnation ends.
+    /// intents of lost servers, until the incarnation ends.
     pub(super) async fn follow_intents(service: Weak<Service>, mut counts: watch::Receiver<IntentCounts>) {
         let (mut has_accepted, mut resolving) = (false, BTreeMap::new());
-        let (mut strands_opens, mut is_awaited) = (false, false);
+        let mut strands_opens = false;
         loop {
             let now = *counts.borrow_and_update();
             let Some(alive) = service.upgrade().filter(|service| service.allows()) else { return };
-            if std::mem::replace(&mut is_awaited, now.is_awaited) != now.is_awaited {
-                alive.table.set_awaited(is_awaited).await;
-            }
             if !has_accepted {
                 has_accepted = alive.tell_table(&IntentCommand::Accept).await;
             }

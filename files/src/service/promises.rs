@@ -34,10 +34,12 @@ impl Service {
         self.shows_of_folder(open, move |state, folder| state.spares_folder(&file, id, folder)).await
     }
 
-    /// True if a client of this node writes the open's file under free use, and no client caches its
-    /// folder. Then nobody else caches the file's attributes.
-    pub(crate) async fn writes_alone(&self, open: &Open) -> bool {
-        self.table.writes_file_freely(&open.key) && self.shows_of_folder(open, lease::State::is_unleased).await
+    /// True if no client and no other node has to hear of a change of the file's attributes. This node
+    /// can know that only while one of its clients writes the file under free use.
+    pub(crate) async fn are_attributes_uncached(&self, open: &Open) -> bool {
+        let file = open.key.clone();
+        self.table.writes_file_freely(&file)
+            && self.shows_of_folder(open, move |state, folder| state.are_attributes_uncached(&file, folder)).await
     }
 
     /// False unless this node's copy of the table has all leases on the open's folder, and passes the check.

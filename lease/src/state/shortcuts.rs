@@ -37,6 +37,12 @@ impl State {
         })
     }
 
+    /// True if a change of a file's attributes would recall no delegation, and break no lease on this folder.
+    #[doc(hidden)]
+    pub fn are_attributes_uncached(&self, file: &FileKey, folder: Folder) -> bool {
+        self.is_unleased(folder) && self.file(file).is_none_or(|record| record.tally().delegations() == 0)
+    }
+
     /// True if a file and its streams have no lock, no pending deletion, and no opens but those that are `closed`.
     #[doc(hidden)]
     pub fn is_closed(&self, file: &FileKey, closed: impl Fn(OpenId) -> bool) -> bool {

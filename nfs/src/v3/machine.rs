@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::locks::Locks;
-use super::opens::Opens;
+use super::opens::{Opens, RecentReads};
 use super::replies::RepliesByClient;
 use crate::connection::Peer;
 use crate::life::Life;
@@ -39,6 +39,7 @@ pub(crate) struct Machine {
     /// The tasks of its opens and of its waiting locks.
     pub(super) tasks: TaskTracker,
     pub(super) opens: Opens,
+    pub(super) recent_reads: RecentReads,
     pub(super) locks: Locks,
     /// The ids of the shares that it has used.
     pub(crate) shares: Mutex<BTreeSet<u64>>,
@@ -67,6 +68,7 @@ impl Machine {
             has_left: CancellationToken::new(),
             tasks: TaskTracker::new(),
             opens: Opens::default(),
+            recent_reads: RecentReads::default(),
             locks: Locks::default(),
             shares: Mutex::default(),
             traffic: SessionTraffic::default(),

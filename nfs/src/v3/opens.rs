@@ -3,7 +3,7 @@
 //!
 //! The open of a deny mode serves in the same way, but stays while it is idle.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -32,6 +32,7 @@ use crate::status::{Result, Status};
 const KEPT_WITHOUT_SESSION: Duration = Duration::from_secs(1);
 /// How often the node checks whether a request still uses an open that it wants to close.
 const IN_USE_POLL: Duration = Duration::from_millis(20);
+const RECENT_READS_MAX: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Use {
@@ -54,6 +55,21 @@ impl Use {
 
 #[derive(Debug, Default)]
 pub(super) struct Opens(Mutex<BTreeMap<FileKey, Vec<Arc<TransientOpen>>>>);
+
+/// The files that a machine has last read without an open, with the times.
+#[derive(Debug, Default)]
+pub(super) struct RecentReads(Mutex<VecDeque<(FileKey, Instant)>>);
+
+impl RecentReads {
+    /// Notes a read. False if the machine has just read this file, so that an open would pay.
+    pub(super) fn is_first(&self, file: FileKey) -> bool {
+        let mut reads = self.0.lock();
+        let is_first = !reads.iter().any(|(known, at)| *known == file && at.elapsed() < TRANSIENT_OPEN_IDLE);
+        reads.truncate(RECENT_READS_MAX - 1);
+        reads.push_front((file, Instant::now()));
+        is_first
+    }
+}
 
 /// One open. Requests that come together share it, also while the first one still makes it.
 #[derive(Debug)]

@@ -113,6 +113,10 @@ impl Machine {
         // The counts change with every rename, so only a doubt or a wait for an intent wakes a task.
         self.intents.send_if_modified(|known| {
             let before = std::mem::replace(known, counts);
+            if counts.is_awaited && !before.is_awaited {
+                // The node that has deferred the end of that intent gets no effect of this entry.
+                self.pace.hurry_all();
+            }
             counts.in_doubt > 0 && before != counts || counts.is_awaited != before.is_awaited
         });
     }

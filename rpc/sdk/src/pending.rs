@@ -73,7 +73,7 @@ pub(super) struct Table {
     /// Those that have to be sent again at a moment.
     retries: BTreeSet<(Instant, u64)>,
     /// Those that wait for another request to share a log entry with, and the moment at which the first began to wait.
-    lingering: Option<(Instant, Vec<u64>)>,
+    deferred: Option<(Instant, Vec<u64>)>,
     /// Another server's request may be waiting for one of those.
     pub(super) is_awaited: bool,
 }
@@ -119,29 +119,29 @@ impl Table {
     }
 
     /// Keeps a request that was just added back until the next one is sent.
-    pub(super) fn linger(&mut self, sequence: u64, now: Instant) {
+    pub(super) fn defer(&mut self, sequence: u64, now: Instant) {
         if self.unsent.remove(&sequence) {
-            self.lingering.get_or_insert_with(|| (now, Vec::new())).1.push(sequence);
+            self.deferred.get_or_insert_with(|| (now, Vec::new())).1.push(sequence);
         }
     }
 
     /// Sends all deferred requests now, if this one is among them.
     pub(super) fn hurry(&mut self, sequence: u64) {
-        if self.lingering.as_ref().is_some_and(|(_, sequences)| sequences.contains(&sequence)) {
-            self.end_lingering();
+        if self.deferred.as_ref().is_some_and(|(_, sequences)| sequences.contains(&sequence)) {
+            self.send_deferred();
         }
     }
 
     /// The moment at which the deferred requests go alone.
-    fn lingers_until(&self) -> Option<Instant> {
-        let (since, _) = self.lingering.as_ref()?;
+    fn deferred_until(&self) -> Option<Instant> {
+        let (since, _) = self.deferred.as_ref()?;
         Some(*since + if self.is_awaited { DEFERRED_WHILE_AWAITED } else { DEFERRED_FOR })
     }
 
     /// Sends all deferred requests now.
-    pub(super) fn end_lingering(&mut self) {
-        let lingering = self.lingering.take().into_iter().flat_map(|(_, sequences)| sequences);
-        self.unsent.extend(lingering.filter(|sequence| self.owed.contains(sequence)));
+    pub(super) fn send_deferred(&mut self) {
+        let deferred = self.deferred.take().into_iter().flat_map(|(_, sequences)| sequences);
+        self.unsent.extend(deferred.filter(|sequence| self.owed.contains(sequence)));
     }
 
     pub(super) fn command(&self, sequence: u64) -> Option<Outgoing> {
@@ -177,7 +177,7 @@ impl Table {
 
     /// Takes what has to be sent now, for one message: at most so many, and none after the message has [`FULL`] bytes.
     pub(super) fn take_unsent(&mut self, max: usize, now: Instant) -> pb::AttachWithActionsRequest {
-        self.end_lingering();
+        self.send_deferred();
         let (mut message, mut count) = (pb::AttachWithActionsRequest::default(), 0);
         let end = self.window_end();
         let mut bytes = 0;
@@ -256,8 +256,8 @@ impl Table {
 
     /// Moves what has paused long enough to what has to be sent.
     pub(super) fn wake_retries(&mut self, now: Instant) {
-        if self.lingers_until().is_some_and(|until| until <= now) {
-            self.end_lingering();
+        if self.deferred_until().is_some_and(|until| until <= now) {
+            self.send_deferred();
         }
         while let Some(&(at, sequence)) = self.retries.first()
             && at <= now
@@ -271,7 +271,7 @@ impl Table {
 
     /// When the next request has paused long enough.
     pub(super) fn next_retry(&self) -> Option<Instant> {
-        self.retries.first().map(|(at, _)| *at).into_iter().chain(self.lingers_until()).min()
+        self.retries.first().map(|(at, _)| *at).into_iter().chain(self.deferred_until()).min()
     }
 
     /// Since when the node owes an answer: when the oldest request was sent that is neither answered nor parked.

@@ -235,7 +235,7 @@ impl Session {
             Order::Ask { sequence, command, asker } => self.take_request(sequence, command, asker),
             Order::AskLater { sequence, command, asker } => {
                 self.take_request(sequence, command, asker);
-                self.table.linger(sequence, Instant::now());
+                self.table.defer(sequence, Instant::now());
             }
             Order::Hurry { sequence } => self.table.hurry(sequence),
             Order::SetAwaited(is_awaited) => self.table.is_awaited = is_awaited,

@@ -31,6 +31,7 @@ impl Reply<'_, '_, '_> {
         }
         // A client that reads a whole file at once sends no further read that an open would serve.
         if offset == 0
+            && self.attempt.machine.recent_reads.is_first(inode.key())
             && let Some(open) = inode.open_for_one_read(self.caller, count.into()).await.map_err(stale)?
         {
             return self.append_data(&open, offset, count).await.map_err(stale);

@@ -63,7 +63,7 @@ impl Session {
                 self.ask(command_to(&command).expect("a custodian asks as a server"), Asker::Nobody);
                 // An entry of its own for this report would delay the client's next deletion.
                 if matches!(*command, Command::Deleted { .. }) {
-                    self.table.linger(self.highest, Instant::now());
+                    self.table.defer(self.highest, Instant::now());
                 }
             }
             CustodyAction::Release(sequence) => {

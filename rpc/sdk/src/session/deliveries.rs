@@ -27,7 +27,7 @@ impl Session {
             };
             if matches!(told, Told::Break(_) | Told::OplockBreak(_) | Told::Recall(_)) {
                 // Another client waits, and a deferred close may end its wait.
-                self.table.end_lingering();
+                self.table.send_deferred();
             }
             match told {
                 Told::Reply { sequence, answer } => self.on_reply(index, sequence, answer),
