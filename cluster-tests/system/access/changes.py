@@ -72,7 +72,7 @@ def check_a_risk_is_a_question_or_a_warning() -> None:
 
 
 def check_a_script_exposes_and_deletes_only_with_yes() -> None:
-    with serving("allow=alice", "deny_write=bob") as (cluster, top):
+    with serving("allow=alice", "deny_write=alice") as (cluster, top):
         before = cluster.do("export")
         omitting = f'partial = true\n[[share]]\nname = "data"\npath = "{top}"\n'
         for command in ("share set data allow=", "share set data deny_write=", "apply -"):

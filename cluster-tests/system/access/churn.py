@@ -53,7 +53,7 @@ def check_memory_levels_off() -> None:
         for _ in range(SAMPLES):
             time.sleep(seconds / SAMPLES)
             sizes.append(largest_node_mib(cluster))
-            assert cluster.metric(1, "tenure_table_bytes") <= 1.1 * cluster.metric(1, "tenure_table_budget_bytes")
+            assert cluster.metric(1, "table_bytes") <= 1.1 * cluster.metric(1, "table_budget_bytes")
         for worker in workers:
             worker.result()
         print(f"        {next(numbers)} clients; MiB of the largest node:", *sizes)

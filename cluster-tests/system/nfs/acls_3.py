@@ -17,7 +17,9 @@ def check_posix_acls() -> None:
         linux.run(f"cd {point}/team; umask 022; mkdir folder; echo one > folder/file; set -C; echo one > exclusive", ALICE)
         linux.run(f"cd {point}/team; echo two >> folder/file && echo two >> exclusive && touch folder/other", BOB)
         run("setfacl", "-d", "-m", "g::r,o::-", host / "team")
-        equal(linux.run(f"cd {point}/team; mkfifo pipe; stat -c %a pipe", ALICE).strip(), "640")
+        linux.run(f"cd {point}/team; mkfifo pipe; touch plain", ALICE)
+        equal(*(linux.run(f"getfacl -cnp {point}/team/{name}") for name in ("pipe", "plain")))
+        linux.run(f"test -w {point}/team/pipe", BOB)
 
     def setfacl_binds_and_a_copy_keeps_it() -> None:
         linux.run(f"cd {point}; umask 077; mkdir closed; echo secret > file", ALICE)

@@ -83,7 +83,7 @@ def check_linux_keeps_its_own_writes_and_sees_those_of_others() -> None:
     with exporting() as cluster, booted() as linux:
         cluster.export("data", "nfs3=true")
         point = linux.mount("10.0.0.1:/data", "vers=3,nolock")
-        linux.run(f"for file in {point}/0 {point}/1 {point}/2 {point}/3 {point}/4 {point}/5; do head -c 8M /dev/zero >$file; cat $file >/dev/null; done")
+        linux.run(f"umask 0; for file in {point}/0 {point}/1 {point}/2 {point}/3 {point}/4 {point}/5; do head -c 8M /dev/zero >$file; cat $file >/dev/null; done")
         # A slow machine can pause for so long that the node closes a file before its COMMIT.
         assert fetched() <= 8 << 20, fetched()
         with cluster.connect(2, "data").open("5") as file:

@@ -211,7 +211,7 @@ def check_what_the_host_has_made() -> None:
     (path / "odd/12:30?.txt").write_text("odd")
     run("mount", "--bind", view(folder("other")), path / "below")
     (path / "below/g").write_text("mounted")
-    (path / "below/g").chmod(0o666)
+    (path / "below").chmod(0o755)
     (path / "inside").symlink_to("f")
     (path / "outside").symlink_to(folder("outside"))
     os.mkfifo(path / "pipes/pipe")

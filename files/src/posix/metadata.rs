@@ -49,8 +49,11 @@ impl Inode {
     /// Its POSIX ACLs. They take no more rights than its mode does.
     #[boxed]
     pub async fn posix_acls(&self, caller: &mut Caller<'_>) -> Result<PosixAcls> {
-        if self.handle().is_err() || self.version.is_some() {
+        if self.version.is_some() {
             return Ok(PosixAcls::default());
+        }
+        if let super::Entry::Special(special) = &self.entry {
+            return Ok(PosixAcls { access: special.acl.clone(), ..PosixAcls::default() });
         }
         let (share, handle) = (Arc::clone(&self.share), Arc::clone(self.handle()?));
         Ok(caller.run(&self.share, Cost::Short, move || share.posix_acls(&handle)).await?)

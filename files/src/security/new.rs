@@ -3,7 +3,7 @@
 use identity::Token;
 use identity::unix::UnixId;
 use storage::Error::{AccessDenied, DescriptorTooLarge};
-use storage::{AclTag, Kind, NewFile, UnixChange, UnixRights};
+use storage::{Kind, NewFile, UnixChange, UnixRights};
 
 use super::descriptor::{DACL_PROTECTED, Descriptor, SHOWS_NUMBERS};
 use super::mac::UnixNumber;
@@ -153,13 +153,8 @@ impl Share {
         let kind = match new {
             FileType::File => Kind::File,
             FileType::Folder => Kind::Directory,
-            // A special file gets its mode from a chmod, which no default ACL would limit. It has no
-            // ACL, so its group bits are the owning group's rights, and not the mask.
-            FileType::Special(_) if has_default => {
-                let of_group = folder.default.get(AclTag::OwningGroup).unwrap_or(7);
-                return mode_below(&folder.default, mode) & (!0o070 | of_group << 3);
-            }
-            FileType::Special(_) => return mode & !umask,
+            // A special file gets its mode from a chmod, which no default ACL would limit.
+            FileType::Special(_) => return if has_default { mode_below(&folder.default, mode) } else { mode & !umask },
         };
         let inherited = stored(folder, self.config().unix.lists_only).and_then(|list| list.handed_down(kind, &[], &[]));
         if has_default || inherited.is_some() { mode } else { mode & !umask }

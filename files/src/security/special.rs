@@ -1,6 +1,6 @@
 //! The owners of special files, and the rights to them.
 //!
-//! A special file can store no ACL. With Windows permissions it has the ACL that its folder hands
+//! A special file can store no Windows ACL. With Windows permissions it has the ACL that its folder hands
 //! down, and an owner and a mode besides.
 
 use identity::Token;
@@ -14,7 +14,8 @@ use crate::share::Share;
 use crate::terms::AccessMask;
 
 fn rights_on_host(special: &Special) -> UnixRights {
-    UnixRights { uid: special.owners.0, gid: special.owners.1, mode: special.mode, ..UnixRights::default() }
+    let (uid, gid) = special.owners;
+    UnixRights { uid, gid, mode: special.mode, access: special.acl.clone(), ..UnixRights::default() }
 }
 
 impl Share {

@@ -191,6 +191,11 @@ impl UnixRights {
     }
 }
 
+/// The ACL of a special file.
+pub(crate) fn access_acl_at(path: &std::path::Path) -> Result<Acl> {
+    xattr::get_at(path, ACCESS_ACL)?.map_or(Ok(Acl::default()), |bytes| Acl::decode(&bytes).ok_or(Error::Unsupported))
+}
+
 impl Volume {
     /// Reads the permissions of an open file. A list that a client has set through a node replaces Samba's.
     pub(crate) fn unix_rights(&self, file: impl AsFd, id: FileId, is_synced: bool) -> Result<UnixRights> {

@@ -9,7 +9,7 @@ use rustix::io::Errno;
 use rustix::path::Arg;
 
 use crate::error::Result;
-use crate::sys::{XattrFlags, fgetxattr, flistxattr, fremovexattr, fsetxattr, llistxattr};
+use crate::sys::{XattrFlags, fgetxattr, flistxattr, fremovexattr, fsetxattr, lgetxattr, llistxattr};
 
 /// XATTR_SIZE_MAX and XATTR_LIST_MAX of Linux.
 const BYTES_MAX: usize = 64 << 10;
@@ -27,6 +27,11 @@ fn fetch(call: impl Fn(&mut [u8]) -> rustix::io::Result<usize>) -> Result<Option
 /// None if the file has no such attribute.
 pub(crate) fn get(file: impl AsFd, name: impl Arg + Copy) -> Result<Option<Vec<u8>>> {
     fetch(|buffer| fgetxattr(&file, name, buffer))
+}
+
+/// Like [`get`], for a file that the node must not open. It follows no symbolic link.
+pub(crate) fn get_at(path: &Path, name: &str) -> Result<Option<Vec<u8>>> {
+    fetch(|buffer| lgetxattr(path, name, buffer))
 }
 
 /// False if the mount has no attributes of this kind.

@@ -15,10 +15,11 @@ use super::rename::Relocation;
 use crate::error::{Error, Result};
 use crate::handle::first_look::JustOpened;
 use crate::handle::{Handle, Location, Times, timespec};
+use crate::metadata::acl::Acl;
 use crate::metadata::identity;
 use crate::metadata::special_rights::SpecialRights;
 use crate::metadata::stat::{Kind, Stat};
-use crate::metadata::unix::UnixChange;
+use crate::metadata::unix::{UnixChange, access_acl_at};
 use crate::mount;
 use crate::sys::{AtFlags, FileType, Gid, Mode, OFlags, Statx, Timestamps, Uid, chmod, chownat, openat, readlinkat, utimensat};
 use crate::volume::Volume;
@@ -78,6 +79,8 @@ pub struct Special {
     pub kind: SpecialKind,
     /// Its mode, without the bits of the type.
     pub mode: u32,
+    /// With Unix permissions: its POSIX ACL, which it may have inherited.
+    pub acl: Acl,
     /// The text of a symbolic link.
     pub target: Vec<u8>,
     /// Its uid and gid.
@@ -299,6 +302,8 @@ impl Special {
         let stored = if is_owned_on_host { None } else { volume.stored_special_rights(id)? };
         let (uid, gid, mode) = identity::owners_and_mode(facts);
         let rights = stored.unwrap_or(SpecialRights { uid, gid, mode });
+        let may_have_acl = volume.is_unix() && kind != SpecialKind::Symlink;
+        let acl = if may_have_acl { access_acl_at(&super::entries::path_of(parent).join(name.on_host()))? } else { Acl::default() };
         Ok(Some(Special {
             id,
             parent: parent.id,
@@ -306,6 +311,7 @@ impl Special {
             above: parent.descriptors.clone(),
             kind,
             mode: rights.mode,
+            acl,
             target,
             owners: (rights.uid, rights.gid),
             has_owner: is_owned_on_host || stored.is_some(),
