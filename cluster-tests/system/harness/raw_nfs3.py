@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from harness.raw import Connection, Refused
 from harness.raw_nfs import LAST_FRAGMENT, STATUS, Reader, opaque, words
 
-PORTMAP, NFS, MOUNT, NLM, NSM = 100000, 100003, 100005, 100021, 100024
+PORTMAP, NFS, MOUNT, NLM, NSM, NFSACL = 100000, 100003, 100005, 100021, 100024, 100227
 GETATTR, SETATTR, LOOKUP, ACCESS, READLINK, READ, WRITE, CREATE, MKDIR, SYMLINK, MKNOD = range(1, 12)
 REMOVE, RMDIR, RENAME, LINK, READDIR, READDIRPLUS, FSSTAT, FSINFO, PATHCONF, COMMIT = range(12, 22)
 TEST, LOCK, CANCEL, UNLOCK, SM_NOTIFY = 1, 2, 3, 4, 6
@@ -119,6 +119,9 @@ class Nfs3(Connection):
 
     def size(self, file: bytes) -> int:
         return int.from_bytes(self.on(file, GETATTR).take(28)[20:])
+
+    def get_acl(self, file: bytes) -> Reader:
+        return self.checked(call_of(NFSACL, 3, 1, opaque(file) + words(0xF), self.uid))
 
     def create(self, folder: bytes, name: str, mode: int = 0o666) -> bytes:
         reply = self.on(folder, CREATE, opaque(name), words(GUARDED), settings(mode))
