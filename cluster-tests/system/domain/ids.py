@@ -8,7 +8,7 @@ import struct
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness.client import File
+from harness.client import ALL, File
 from harness.cluster import DENIED, WORKS, Cluster, put
 from harness.domain_controller import DATABASE, NAS, PASSWORD, directory, sid, tool
 from harness.host import PATIENCE, equal, folder, has, output, run, start, until
@@ -120,7 +120,7 @@ def same_ids(scheme: str) -> None:
         os.chown(put(plans / "secret", "salaries", 0o040), 0, engineers)
         has(by_address(command=f"put {config} new; get secret -", node=2, share="plans"), "salaries")
         equal(((plans / "new").stat().st_uid, (plans / "new").stat().st_gid), (alice, everybody))
-        with connected(r"EXAMPLE\Administrator", 2, "plans").open("new") as file:
+        with connected(r"EXAMPLE\Administrator", 2, "plans").open("new", access=ALL) as file:
             for one, uid in list(zip(sids, uids, strict=True))[:: USERS // 20]:
                 equal((owner(file, one), (plans / "new").stat().st_uid), (one, uid))
         cluster.do("domain", "change-password")
