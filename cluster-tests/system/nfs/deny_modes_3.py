@@ -16,6 +16,8 @@ SHARING_VIOLATION = 0xC0000043
 
 
 def check_deny_modes() -> None:
+    windows: Nfs3
+
     def new_file(name: str) -> bytes:
         return windows.handle(f"office/{put(host / name).name}")
 

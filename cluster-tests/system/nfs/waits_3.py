@@ -18,7 +18,19 @@ from harness.kinds import exporting
 from harness.machines import NODES, V4, holders
 from harness.raw import outcome
 from harness.raw_nfs import LAST_FRAGMENT, Reader, opaque, words
-from harness.raw_nfs3 import GRANTED, LOCK, LOCK_MSG, LOCK_RES, MOUNT, NLM, PORTMAP, Lock, Nfs3, call_of, datagram
+from harness.raw_nfs3 import (
+    GRANTED,
+    LOCK,
+    LOCK_MSG,
+    LOCK_RES,
+    MOUNT,
+    NLM,
+    PORTMAP,
+    Lock,
+    Nfs3,
+    call_of,
+    datagram,
+)
 
 from nfs.linux import LOCK_NOT_GRANTED
 from nfs.locks_3 import CALLED_WITHIN, POOL, locks_on, try_lock
@@ -95,6 +107,8 @@ def check_a_waiter_on_linux_is_called_after_a_failover() -> None:
 
 
 def check_raw_waits() -> None:
+    client: Nfs3
+
     def new_lock(name: str) -> Lock:
         return Lock(client.handle(f"locks/{put(host / name).name}"), host=name)
 
@@ -158,7 +172,8 @@ def check_raw_waits() -> None:
 
     def the_list_of_open_files_has_the_locked_file() -> None:
         client.lock(new_lock("listed"))
-        (entry,) = until("only the lock is listed", lambda: (opens := cluster.json("file", "list", "--find", "listed")["opens"]) and len(opens) == 1 and opens)
+        until("only the lock is listed", lambda: len(cluster.json("file", "list", "--find", "listed")["opens"]) == 1)
+        (entry,) = cluster.json("file", "list", "--find", "listed")["opens"]
         equal((entry["address"], entry["protocol"], entry["path"]), (CLIENT, "NFS", "listed"))
         cluster.do("file", "close", entry["open"], "--yes")
         equal(locks_on(cluster, "listed"), [])

@@ -63,7 +63,7 @@ fruit:encoding = native
 class User(Client):
     """A client that asks only for the rights that it needs."""
 
-    def open(self, name: str, how: int = OPEN, options: int = 0, access: int = READ_WRITE, shared: int = 7) -> File:
+    def open(self, name: str, how: int = OPEN, options: int = 0, access: int | None = READ_WRITE, shared: int = 7) -> File:
         return super().open(name, how, options, access, shared)
 
     def delete(self, name: str) -> None:

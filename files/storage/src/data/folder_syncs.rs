@@ -66,7 +66,7 @@ mod tests {
             let mut later = Vec::new();
             let first = queue.share(|| {
                 later.extend((0..5).map(|_| scope.spawn(|| queue.share(fail))));
-                let deadline = Instant::now() + Duration::from_secs(60);
+                let deadline = Instant::now() + Duration::from_mins(1);
                 while Arc::strong_count(&queue.next.lock()) <= later.len() {
                     assert!(Instant::now() < deadline, "the later requests have not come");
                     std::thread::yield_now();
