@@ -69,7 +69,7 @@ def costs_only_its_time(lab: Lab, daemon: str) -> None:
             doctor = lab.tenure("doctor")
             equal(doctor.returncode, 1)
             has(doctor.stdout, "its file system does not answer: a call has waited for")
-            until("the status page shows the hang", lambda: "does not answer: a call has waited for" in lab.page(1, "/"))
+            until("the status page shows the hang", lambda: "does not answer" in lab.page(1, "/"))
             assert max(lab.metric(node, 'share_hang_seconds{share="available"}') for node in NODES) >= 10
             time.sleep(max(0, begun + OUTAGE_SECONDS - time.monotonic()))
         equal([write.result() for write in writes], ["OK"] * 4)

@@ -139,10 +139,12 @@ def check_addresses_leave_a_node_whose_file_system_hangs() -> None:
         with Writer(cluster.share, V4) as client:
             suspend(*pgrep("-f", str(point)))
             try:
-                until("the client writes through another node", lambda: len(client.connected) > 1)
+                until("another node has the address", lambda: holders(V4) in ([1], [3]))
                 assert "file system does not answer" in cluster.ask("doctor")
             finally:
                 run("pkill", "-KILL", "-f", str(point))
+            # Without a fence, the file waits until the hanging write has returned.
+            until("the client writes through another node", lambda: len(client.connected) > 1)
 
 
 def check_operators_see_what_is_missing() -> None:
