@@ -16,10 +16,12 @@ def check_posix_acls() -> None:
         run("setfacl", "-d", "-m", f"u:{BOB}:rwx", put(host / "team", None))
         linux.run(f"cd {point}/team; umask 022; mkdir folder; echo one > folder/file; set -C; echo one > exclusive", ALICE)
         linux.run(f"cd {point}/team; echo two >> folder/file && echo two >> exclusive && touch folder/other", BOB)
-        run("setfacl", "-d", "-m", "g::r,o::-", host / "team")
-        linux.run(f"cd {point}/team; mkfifo pipe; touch plain", ALICE)
-        equal(*(linux.run(f"getfacl -cnp {point}/team/{name}") for name in ("pipe", "plain")))
-        linux.run(f"test -w {point}/team/pipe", BOB)
+
+    def a_pipe_inherits_an_acl() -> None:
+        run("setfacl", "-d", "-m", f"u:{BOB}:rwx,g::r,o::-", put(host / "pipes", None))
+        linux.run(f"cd {point}/pipes; mkfifo pipe; touch plain", ALICE)
+        equal(linux.run(f"getfacl -cnp {point}/pipes/pipe"), linux.run(f"getfacl -cnp {point}/pipes/plain"))
+        linux.run(f"test -w {point}/pipes/pipe", BOB)
 
     def setfacl_binds_and_a_copy_keeps_it() -> None:
         linux.run(f"cd {point}; umask 077; mkdir closed; echo secret > file", ALICE)
@@ -55,4 +57,4 @@ def check_posix_acls() -> None:
         host.chmod(0o777)
         cluster.export("plain", "permissions=windows", "nfs3=true")
         point = linux.mount("10.0.0.1:/unix", "vers=3,nolock")
-        each(a_default_acl_goes_before_the_umask, setfacl_binds_and_a_copy_keeps_it, windows_permissions_have_no_posix_acl_to_set, an_inheritable_entry_goes_before_the_umask)
+        each(a_default_acl_goes_before_the_umask, setfacl_binds_and_a_copy_keeps_it, windows_permissions_have_no_posix_acl_to_set, an_inheritable_entry_goes_before_the_umask, a_pipe_inherits_an_acl)

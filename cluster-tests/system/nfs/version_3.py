@@ -53,6 +53,8 @@ python3 -c "import sqlite3; print(sqlite3.connect('base').execute('select count(
 find . -path ./.git -prune -o -printf '%p %y %m %n\\n' -type f | grep -v ' d ' | sort
 """
 
+WRITE_DATA = 2
+
 
 def check_linux_uses_files() -> None:
     with exporting() as cluster, booted() as linux:
@@ -86,7 +88,7 @@ def check_linux_keeps_its_own_writes_and_sees_those_of_others() -> None:
         linux.run(f"umask 0; for file in {point}/0 {point}/1 {point}/2 {point}/3 {point}/4 {point}/5; do head -c 8M /dev/zero >$file; cat $file >/dev/null; done")
         # A slow machine can pause for so long that the node closes a file before its COMMIT.
         assert fetched() <= 8 << 20, fetched()
-        with cluster.connect(2, "data").open("5") as file:
+        with cluster.connect(2, "data").open("5", access=WRITE_DATA) as file:
             file.write(b"new")
         equal(linux.run(f"head -c 3 {point}/5"), "new")
 
