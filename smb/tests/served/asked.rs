@@ -142,7 +142,7 @@ async fn what_can_only_be_answered_with_yes_is_not_asked() {
         assert_eq!(peer.set_info(InfoType::File, BASIC, file, &times()).await, NtStatus::SUCCESS);
         peer.close(file).await;
     });
-    assert_eq!(asked.await, 1, "set times");
+    assert_eq!(asked.await, 0, "set times");
     let asked = counted.until(1, "open, read, close", async |peer, _| {
         let file = peer.opened("open").await;
         peer.read_data(file).await;
@@ -155,7 +155,7 @@ async fn what_can_only_be_answered_with_yes_is_not_asked() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_changes_a_folder_is_asked_as_rarely_as_can_be() {
     let mut counted = Counted::begin().await;
-    let asked = counted.until(2, "create, write, close", async |peer, number| {
+    let asked = counted.until(1, "create, write, close", async |peer, number| {
         // Linux: with a lease, and the times behind the data.
         let file = create_as(peer, &leased(&format!("new {number}"), number)).await;
         peer.query_info(InfoType::File, ALL, file).await;
