@@ -137,12 +137,12 @@ async fn what_can_only_be_answered_with_yes_is_not_asked() {
     let asked = counted.of(async |peer, _| assert_eq!(peer.read_data(open).await, b"0123")).await;
     assert_eq!(asked, 0, "read");
     assert_eq!(counted.of(async |peer, _| stat(peer, "open").await).await, 0, "look at attributes");
-    let asked = counted.of(async |peer, _| {
+    let asked = counted.until(0, "set times", async |peer, _| {
         let file = create_as(peer, &look("open", AccessMask::WRITE_ATTRIBUTES)).await;
         assert_eq!(peer.set_info(InfoType::File, BASIC, file, &times()).await, NtStatus::SUCCESS);
         peer.close(file).await;
     });
-    assert_eq!(asked.await, 0, "set times");
+    asked.await;
     let asked = counted.until(1, "open, read, close", async |peer, _| {
         let file = peer.opened("open").await;
         peer.read_data(file).await;
