@@ -98,7 +98,7 @@ pub struct Open {
     /// The file had no other hard link when this open marked it for deletion.
     had_one_link_when_marked: AtomicBool,
     has_audited_write: AtomicBool,
-    /// Its close may wait for the node's next request.
+    /// The close of this open may wait for the node's next request.
     defers_close: AtomicBool,
     /// The open may have made a change without a sync, also in an earlier session.
     has_skipped_sync: AtomicBool,

@@ -61,7 +61,7 @@ pub struct Inode {
     entry: Entry,
     /// The metadata that the lookup has read, for as long as it is valid.
     lookup_metadata: Option<LookupMetadata>,
-    /// The client's open, if it has made, renamed or written the file through that.
+    /// The open through which the client has made, renamed or written the file.
     writer: Option<OpenId>,
     /// The open of the client's delegation.
     delegation: Option<OpenId>,

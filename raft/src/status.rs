@@ -171,7 +171,8 @@ impl View<'_> {
         }
     }
 
-    /// Whether the leader has heard of a member within the time after which a voter would look for another leader.
+    /// True if the member has answered the leader within one election timeout, or three for a
+    /// learner. Only the leader knows that.
     fn reachable(&self, node: NodeId, role: Role) -> Option<bool> {
         let heartbeats = self.metrics.heartbeat.as_ref()?;
         if node == self.config.node {

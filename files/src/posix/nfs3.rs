@@ -50,7 +50,8 @@ impl Inode {
         Ok(())
     }
 
-    /// An open for one read, unless the file has over `bytes` bytes or is in use. Its read asks the table only if the file has come into use since.
+    /// Opens the file for one read, without a log entry. Returns none if the file has over `bytes`
+    /// bytes, or if a client uses it.
     #[boxed]
     pub async fn open_for_one_read(&self, caller: &mut Caller<'_>, bytes: u64) -> Result<Option<Open>> {
         let parent = Some(self.handle()?.parent());

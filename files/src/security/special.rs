@@ -1,7 +1,7 @@
 //! The owners of special files, and the rights to them.
 //!
-//! A special file can store no Windows ACL. With Windows permissions it has the ACL that its folder hands
-//! down, and an owner and a mode besides.
+//! A special file can store no Windows ACL. With Windows permissions it has the ACL that its folder
+//! hands down, and an owner and a mode besides.
 
 use identity::Token;
 use identity::unix::{NOBODY, UnixId};

@@ -34,8 +34,8 @@ impl Service {
         self.shows_of_folder(open, move |state, folder| state.spares_folder(&file, id, folder)).await
     }
 
-    /// True if no client and no other node has to hear of a change of the file's attributes. This node
-    /// can know that only while one of its clients writes the file under free use.
+    /// True if no client and no other node has to hear of a change of the file's attributes.
+    /// This node can know that only while one of its clients writes the file under free use.
     pub(crate) async fn are_attributes_uncached(&self, open: &Open) -> bool {
         let file = open.key.clone();
         self.table.writes_file_freely(&file)

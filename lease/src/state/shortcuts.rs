@@ -37,7 +37,8 @@ impl State {
         })
     }
 
-    /// True if a change of a file's attributes would recall no delegation, and break no lease on this folder.
+    /// True if a change of a file's attributes would recall no delegation, and break no lease on
+    /// this folder.
     #[doc(hidden)]
     pub fn are_attributes_uncached(&self, file: &FileKey, folder: Folder) -> bool {
         self.is_unleased(folder) && self.file(file).is_none_or(|record| record.tally().delegations() == 0)

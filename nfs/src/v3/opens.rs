@@ -61,7 +61,8 @@ pub(super) struct Opens(Mutex<BTreeMap<FileKey, Vec<Arc<TransientOpen>>>>);
 pub(super) struct RecentReads(Mutex<VecDeque<(FileKey, Instant)>>);
 
 impl RecentReads {
-    /// Notes a read. False if the machine has just read this file, so that an open would pay.
+    /// Notes a read. Returns false if the client has just read this file too. The node then opens
+    /// the file, because further reads through an open need no message to the leader.
     pub(super) fn is_first(&self, file: FileKey) -> bool {
         let mut reads = self.0.lock();
         let is_first = !reads.iter().any(|(known, at)| *known == file && at.elapsed() < TRANSIENT_OPEN_IDLE);

@@ -114,7 +114,8 @@ impl Machine {
         self.intents.send_if_modified(|known| {
             let before = std::mem::replace(known, counts);
             if counts.is_awaited && !before.is_awaited {
-                // The node that has deferred the end of that intent gets no effect of this entry.
+                // A request waits for an intent, and some node may have queued that intent's end.
+                // That node sends its queue once it has this entry.
                 self.pace.hurry_all();
             }
             counts.in_doubt > 0 && before != counts || counts.is_awaited != before.is_awaited

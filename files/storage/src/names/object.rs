@@ -79,7 +79,7 @@ pub struct Special {
     pub kind: SpecialKind,
     /// Its mode, without the bits of the type.
     pub mode: u32,
-    /// With Unix permissions: its POSIX ACL, which it may have inherited.
+    /// The POSIX ACL of the file. It is empty on a share with Windows permissions.
     pub acl: Acl,
     /// The text of a symbolic link.
     pub target: Vec<u8>,

@@ -62,7 +62,8 @@ impl Server {
         Ok(self.begin(wire(command)?, |index, outcome| Ok((index, outcome.clone()))))
     }
 
-    /// Says whether a request in the table waits for an intent. While one does, deferred requests wait at most 2 ms.
+    /// Says whether a request in the table waits for an intent. While one does, deferred requests
+    /// wait at most 2 ms.
     #[doc(hidden)]
     pub async fn set_awaited(&self, is_awaited: bool) {
         // The order fails only after the incarnation has ended.
