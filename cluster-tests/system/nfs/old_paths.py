@@ -32,10 +32,19 @@ def check_a_share_has_its_old_path() -> None:
             equal(linux.run(f"cat {linux.mount('10.0.0.1:/srv/nfs/media/songs', options)}/song"), "notes")
         cluster.refused("both have", "share", "set", "music", "nfs_path=/srv/nfs/media")
 
+    def mounts_outlast_a_share_that_is_added_again() -> None:
+        mounts = [linux.mount("10.0.0.2:/srv/nfs/media/films", options) for options in VERSIONS]
+        cluster.do("share", "remove", "music")
+        cluster.do("share", "remove", "media")
+        cluster.export("media", "nfs3=true", "nfs_path=/srv/nfs/media")
+        for number, mount in enumerate(mounts):
+            equal(linux.run(f"touch {mount}/{number}; cat {mount}/one"), "frames")
+
     with exporting() as cluster, booted() as linux:
         put(cluster.export("media", "nfs3=true", "nfs_path=/srv/nfs/media") / "films/one", "frames")
         cluster.add_share("secret", "nfs=10.9.0.0/24", "nfs3=true", "nfs_path=/srv/nfs/secret")
         each(all_versions_find_it, the_folders_above_show_only_what_the_client_may_mount, one_share_can_lie_in_the_path_of_another)
+        each(mounts_outlast_a_share_that_is_added_again)
 
 
 def check_an_imported_file_grants_what_it_did() -> None:

@@ -114,8 +114,11 @@ impl Draft {
             let before = Record::find(&self.base, Kind::Share, &share.name);
             let predecessor = self.predecessor(&share);
             // A schedule removes only the snapshots with its own share's id.
-            let with_same_id = predecessor.as_ref().filter(|former| former.text(key::ID) == share.text(key::ID));
-            for (retained, predecessor) in [(Retained::Bins, predecessor.as_ref()), (Retained::Snapshots, with_same_id)] {
+            let with_same_id = match share.text(key::ID) {
+                Some(id) => predecessor.clone().filter(|former| former.text(key::ID) == Some(id)),
+                None => self.former_self(&share),
+            };
+            for (retained, predecessor) in [(Retained::Bins, predecessor.as_ref()), (Retained::Snapshots, with_same_id.as_ref())] {
                 let is_changed = before.as_ref().is_some_and(|before| retained.retention(before) != retained.retention(&share));
                 if is_changed || predecessor.is_some() {
                     retained.note_former(&before.iter().chain(predecessor).collect::<Vec<_>>(), &mut share, now);

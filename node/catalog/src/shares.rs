@@ -155,6 +155,7 @@ impl Draft {
         check_nfs_paths(&all)?;
         let mut written: Vec<Record> = self.written(Kind::Share).cloned().collect();
         written.sort_by(|one, other| one.name.cmp(&other.name));
+        let mut ids: BTreeSet<u64> = ids.into_keys().collect();
         for share in written {
             if share.demands_early_answers() && share.flag(key::CONTINUOUSLY_AVAILABLE) {
                 return Err(Refusal::Invalid(format!(
@@ -163,11 +164,19 @@ impl Draft {
             }
             self.check_permissions(&share)?;
             check_nfs(&share)?;
-            if share.text(key::ID).is_none() {
+            if share.text(key::ID).is_some() {
+                continue;
+            }
+            let former_id = self.former_self(&share).and_then(|former| former.parsed::<u64>(key::ID));
+            if let Some(id) = former_id
+                && ids.insert(id)
+            {
+                self.put(share.with(key::ID, id));
+            } else {
                 let cluster = self.single(Kind::Cluster);
-                let id = (cluster.parsed("next_share").unwrap_or(FIRST_ID)..u64::MAX)
-                    .find(|id| !ids.contains_key(id))
-                    .unwrap_or_default();
+                let id =
+                    (cluster.parsed("next_share").unwrap_or(FIRST_ID)..u64::MAX).find(|id| !ids.contains(id)).unwrap_or_default();
+                ids.insert(id);
                 self.put(cluster.with("next_share", id + 1));
                 self.put(share.with(key::ID, id));
             }

@@ -207,6 +207,24 @@ fn a_share_inside_another_has_its_volume_for_as_long_as_it_stays() {
 }
 
 #[test]
+fn a_share_that_comes_back_with_its_name_and_path_has_its_id() {
+    let ids = |table: &Table| ["a", "b"].map(|name| table.list(Kind::Share, name, "id").concat());
+    let mut table = Table::after(&["share add a path=/srv/x", "share add b path=/srv/x"]);
+    for _ in 0..2 {
+        for command in ["share remove b", "share remove a", "share add A path=/srv/x", "share add b path=/srv/x"] {
+            table.run(command).unwrap();
+        }
+        assert_eq!(ids(&table), ["1001", "1002"]);
+    }
+    let other_path =
+        Table::after(&["share add a path=/srv/x", "share remove a", "share add a path=/srv/X", "share add b path=/srv/x"]);
+    assert_eq!(ids(&other_path), ["1002", "1003"]);
+    let taken =
+        Table::after(&["share add a path=/srv/x", "share remove a", "share add b path=/srv/y id=1001", "share add a path=/srv/x"]);
+    assert_eq!(ids(&taken), ["1002", "1001"]);
+}
+
+#[test]
 fn a_wrong_change_is_refused_with_its_cause() {
     let mut table = Table::after(ALL);
     let before = table.export(true);

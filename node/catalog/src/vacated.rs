@@ -2,6 +2,8 @@
 //!
 //! Its files stay. So the next share with that path continues it, and the plan compares the two.
 //! A rename could otherwise open files or empty recycle bins without a word.
+//!
+//! A share that comes back with its name and path gets its id again, because NFS handles have it.
 
 use super::{Draft, Kind, Record, key};
 
@@ -21,7 +23,15 @@ impl Draft {
             return;
         }
         for mut share in leaving {
-            let Some(path) = share.parsed(key::PATH) else { continue };
+            let Some(path) = share.parsed::<String>(key::PATH) else { continue };
+            // A folder can have several shares, and each may come back.
+            if let Some(mut earlier) = self.vacated(&path).and_then(former_share)
+                && earlier.place() != share.place()
+            {
+                earlier.name = path_and_name(&path, &earlier);
+                earlier.kind = Kind::Vacated;
+                self.put(earlier);
+            }
             let name = std::mem::replace(&mut share.name, path);
             share.kind = Kind::Vacated;
             self.put(share.with("name", name).with("time", now));
@@ -39,14 +49,31 @@ impl Draft {
         if Record::find(&self.base, Kind::Share, &share.name).is_some_and(|before| before.text(key::PATH) == Some(path)) {
             return None;
         }
-        // The catalog finds a record in any case, but paths differ by case.
-        former_share(self.get(Kind::Vacated, path).filter(|folder| folder.name == path)?)
+        former_share(self.vacated(path)?)
+    }
+
+    /// The removed share that had the name and the path of this one.
+    pub(super) fn former_self(&self, share: &Record) -> Option<Record> {
+        let path = share.text(key::PATH)?;
+        let formers = [self.vacated(path), self.get(Kind::Vacated, &path_and_name(path, share))];
+        let mut formers = formers.into_iter().flatten().filter_map(former_share);
+        formers.find(|former| former.place() == share.place() && former.text(key::PATH) == Some(path))
     }
 
     /// The last share that has left each folder.
     pub(super) fn former_shares(&self) -> impl Iterator<Item = Record> {
-        self.all(Kind::Vacated).into_iter().filter_map(former_share)
+        self.all(Kind::Vacated).into_iter().filter(|folder| folder.text(key::PATH) == Some(&folder.name)).filter_map(former_share)
     }
+
+    fn vacated(&self, path: &str) -> Option<Record> {
+        // The catalog finds a record in any case, but paths differ by case.
+        self.get(Kind::Vacated, path).filter(|folder| folder.name == path)
+    }
+}
+
+/// The name of the record for a share that was not the last to leave its folder.
+fn path_and_name(path: &str, share: &Record) -> String {
+    format!("{}:{path}", share.name)
 }
 
 fn former_share(mut folder: Record) -> Option<Record> {

@@ -79,7 +79,7 @@ pub(super) fn add_share(plan: &mut Plan, before: Option<&Record>, after: Option<
         (Some(share), None) => {
             plan.risk(Effect::Deletion, format!("{share} is removed, and its clients are disconnected. Its files stay"));
             if share.text(key::NFS).is_some() {
-                let advice = "its NFS mounts become stale. An undo makes them work again. If you add the share anew, clients have to mount again";
+                let advice = "its NFS mounts are stale until an undo, or until you add a share with its name and path";
                 plan.step(Effect::Loss, format!("{share}: {advice}"));
             }
         }

@@ -245,6 +245,18 @@ fn a_shorter_retention_counts_only_after_a_day() {
 }
 
 #[test]
+fn a_share_that_comes_back_keeps_its_former_snapshots_for_a_day() {
+    let table = Table::after(&[
+        "share add other path=/srv/x",
+        "share add data path=/srv/x snapshot_every=1h snapshot_keep=48",
+        "share remove data",
+        "share remove other",
+        "share add data path=/srv/x snapshot_every=1h snapshot_keep=4",
+    ]);
+    assert_eq!([DAY - 1, DAY].map(|later| snapshots_to_keep(&table.data(), table.now + later)), [Some(48), Some(4)]);
+}
+
+#[test]
 fn undoing_each_change_in_turn_gives_each_earlier_catalog() {
     const COMMANDS: &[&str] = &[
         "user remove alice",
