@@ -13,6 +13,7 @@ mod shares;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
@@ -65,9 +66,14 @@ fn is_standard_input(file: &Path) -> bool {
     file == Path::new("-")
 }
 
+fn mount_points() -> Result<BTreeSet<PathBuf>, Failure> {
+    let mounts = MountTable::read().map_err(|error| Failure::Refused(format!("the list of mounts cannot be read: {error}")))?;
+    Ok(mounts.points().map(Path::to_owned).collect())
+}
+
 pub(crate) async fn import_linux(file: &Path, manage_gids: Option<bool>, how: &Changing) -> Result<(), Failure> {
     let mut plan = Plan::default();
-    let exports = linux::read(file, manage_gids, &mut plan)?;
+    let exports = linux::read(file, manage_gids, &mount_points()?, &mut plan)?;
     let addresses = look_up(&exports).await;
     let source = Source { file, example: "a right line is /srv/media 10.0.0.0/24(rw)" };
     add_shares(plan, exports, &addresses, &source, how).await
@@ -96,9 +102,7 @@ async fn add_shares(
     how: &Changing,
 ) -> Result<(), Failure> {
     let how = &Changing { is_from_input: is_standard_input(file), ..how.through(how.remote.clone()) };
-    let mounts = MountTable::read().map_err(|error| Failure::Refused(format!("the list of mounts cannot be read: {error}")))?;
-    let mount_points = mounts.points().map(Path::to_owned).collect();
-    plan.add(exports, addresses, &mount_points, &Existing::read(&how.remote).await?);
+    plan.add(exports, addresses, &mount_points()?, &Existing::read(&how.remote).await?);
     let changed = loop {
         if plan.shares.is_empty() {
             let notes = plan.notes_for_people();

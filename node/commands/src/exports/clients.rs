@@ -117,6 +117,37 @@ impl Uncarried<'_> {
     }
 }
 
+/// A machine's rule on the old server, for a comparison with the share around its export.
+#[derive(Debug)]
+pub(super) struct FormerRule {
+    pub(super) name: String,
+    /// Empty if its machines are unknown.
+    networks: Vec<IpNet>,
+    access: Access,
+}
+
+impl FormerRule {
+    pub(super) fn of(client: &Client, addresses: &Addresses) -> FormerRule {
+        let networks = networks_of(&client.name, addresses).unwrap_or_default();
+        FormerRule { name: client.name.clone(), networks, access: client.access.clone() }
+    }
+
+    /// True if the `outer` rules may give more to one of its machines that the `own` rules lack.
+    pub(super) fn would_gain_by(&self, outer: &[(IpNet, Rights)], own: &[(IpNet, Rights)]) -> bool {
+        let gives_more = |rights: Rights| match self.access {
+            Access::Granted(former) => rights.may_allow_more_than(former),
+            // Linux too lets a machine that an export lacks mount its folder through the one around it.
+            Access::Refused => false,
+            Access::Unknown(_) => true,
+        };
+        let own: Vec<IpNet> = own.iter().map(|(network, _)| *network).collect();
+        let machines =
+            if self.networks.is_empty() { WORLD.into_iter().filter_map(network).collect() } else { self.networks.clone() };
+        let lacking = without(machines, &own);
+        outer.iter().any(|(network, rights)| gives_more(*rights) && lacking.iter().any(|other| overlap(other, network)))
+    }
+}
+
 /// The networks of a client. The error says what to write instead.
 fn networks_of(name: &str, addresses: &Addresses) -> Result<Vec<IpNet>, &'static str> {
     match (kind_of(name), network(name)) {

@@ -4,12 +4,12 @@ mod options;
 pub(super) mod settings;
 pub(super) mod syntax;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use tenure_common::exit::Failure;
 
-use self::options::{is_root_of_nfs_4, notes_on_lost_options, rights_of, shows_mounts};
+use self::options::{Fault, check_mounted, is_root_of_nfs_4, notes_on_lost_options, rights_of, shows_mounts};
 use self::settings::Settings;
 use self::syntax::{Entry, Line};
 use super::clients::{Access, Client, kind_of};
@@ -48,7 +48,12 @@ fn version_order(name: &str) -> Vec<u8> {
     key
 }
 
-pub(super) fn read(file: &Path, manage_gids: Option<bool>, plan: &mut Plan) -> Result<Vec<Export>, Failure> {
+pub(super) fn read(
+    file: &Path,
+    manage_gids: Option<bool>,
+    mount_points: &BTreeSet<PathBuf>,
+    plan: &mut Plan,
+) -> Result<Vec<Export>, Failure> {
     let mut files = if is_standard_input(file) { Vec::new() } else { files_beside(file, "exports")? };
     // A server may have all its exports in the folder.
     if files.is_empty() || file.exists() {
@@ -66,7 +71,7 @@ pub(super) fn read(file: &Path, manage_gids: Option<bool>, plan: &mut Plan) -> R
         lines.extend(syntax::read(&text, &file.to_string(), plan));
     }
     let settings = Settings::for_exports(file, manage_gids, plan)?;
-    Ok(exports_of(lines, &settings))
+    Ok(exports_of(lines, &settings, mount_points))
 }
 
 /// The lines that lead to one folder.
@@ -76,7 +81,7 @@ struct Merged {
     entries: Vec<Entry>,
 }
 
-pub(super) fn exports_of(lines: Vec<Line>, settings: &Settings) -> Vec<Export> {
+pub(super) fn exports_of(lines: Vec<Line>, settings: &Settings, mount_points: &BTreeSet<PathBuf>) -> Vec<Export> {
     let top = real_folder(&settings.root_folder);
     let mut by_folder: BTreeMap<PathBuf, Merged> = BTreeMap::new();
     for Line { path, entries } in lines {
@@ -96,14 +101,19 @@ pub(super) fn exports_of(lines: Vec<Line>, settings: &Settings) -> Vec<Export> {
         // Linux exports the target of a link, and NFS 4 clients know it by its path below the root.
         let real_paths = [&top].into_iter().chain(root).filter_map(|above| folder.strip_prefix(above).ok()?.to_str());
         paths.extend(real_paths.map(tidy_path));
-        let clients = clients_of(&merged.entries, settings, &mut notes);
+        let clients = clients_of(&merged.entries, settings, |entry| check_mounted(entry, folder, &top, mount_points), &mut notes);
         let folder = if folder.starts_with(&top) { Ok(folder.clone()) } else { Err("a link leads out of rootdir".to_owned()) };
         exports.push(Export { paths, folder, clients, shows_mounts: merged.entries.iter().all(shows_mounts), notes });
     }
     exports
 }
 
-fn clients_of(entries: &[Entry], settings: &Settings, notes: &mut Vec<String>) -> Vec<Client> {
+fn clients_of(
+    entries: &[Entry],
+    settings: &Settings,
+    check: impl Fn(&Entry) -> Result<(), Fault>,
+    notes: &mut Vec<String>,
+) -> Vec<Client> {
     let mut clients = Vec::new();
     for entry in entries {
         if entry.name.is_empty() && entries.len() > 1 {
@@ -112,7 +122,7 @@ fn clients_of(entries: &[Entry], settings: &Settings, notes: &mut Vec<String>) -
             );
         }
         let name = if ["", "<world>"].contains(&entry.name.as_str()) { "*" } else { &entry.name };
-        let access = match rights_of(entry, settings, notes) {
+        let access = match check(entry).and_then(|()| rights_of(entry, settings, notes)) {
             Ok(rights) => Access::Granted(rights),
             Err(fault) => Access::Unknown(fault.to_string()),
         };

@@ -2,11 +2,16 @@
 //!
 //! NFS 4 shows a share inside another as a mount of its own, so clients can neither rename nor link
 //! a file into it. An export that adds nothing to the one around it therefore gets no share.
+//!
+//! A client that the inner share lacks mounts that folder through the outer share. It must not get
+//! more there than the inner export gave it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use super::Export;
+use super::clients::{Addresses, FormerRule};
 use super::plan::{Note, Plan, Share};
 
 /// The nearest export through which clients reach the folder of another under that one's path.
@@ -16,6 +21,35 @@ pub(super) struct Outer {
     path: String,
     /// It gives the inner export's clients all that they have had.
     suffices: bool,
+}
+
+/// An export as the old server has served it, whether or not it gets a share.
+#[derive(Debug)]
+pub(super) struct FormerExport {
+    paths: Vec<String>,
+    folder: Option<PathBuf>,
+    rules: Vec<FormerRule>,
+}
+
+impl FormerExport {
+    pub(super) fn of(export: &Export, addresses: &Addresses) -> FormerExport {
+        let rules = export.clients.iter().map(|client| FormerRule::of(client, addresses)).collect();
+        FormerExport { paths: export.paths.clone(), folder: export.folder.clone().ok(), rules }
+    }
+
+    /// A share that would give a client more under one of this export's paths, and the reason.
+    fn wider_outer_share<'a>(&self, by_path: &BTreeMap<&Path, &'a Share>) -> Option<(&'a Share, String)> {
+        let own = by_path.get(Path::new(&self.paths[0])).map_or(&[][..], |share| &share.rules);
+        for path in &self.paths {
+            let above = Path::new(path).ancestors().skip(1).filter_map(|above| by_path.get(above));
+            for outer in above.filter(|outer| self.folder.as_ref().is_none_or(|folder| folder.starts_with(&outer.folder))) {
+                if let Some(FormerRule { name, .. }) = self.rules.iter().find(|rule| rule.would_gain_by(&outer.rules, own)) {
+                    return Some((outer, format!("it could give {name} more than before in {path}, so correct that export first")));
+                }
+            }
+        }
+        None
+    }
 }
 
 /// Clients that mount a folder inside a share have to pass the folders above it.
@@ -37,6 +71,21 @@ fn relation(outer: &Share, inner: &Share) -> Option<Outer> {
 }
 
 impl Plan {
+    /// A share that is left out no longer guards its own path, so this repeats until all stay.
+    pub(super) fn leave_out_wider_outer_shares(&mut self) {
+        loop {
+            let by_path =
+                self.shares.iter().flat_map(|share| share.paths.iter().map(move |path| (Path::new(path), share))).collect();
+            let wider = self.former_exports.iter().filter_map(|inner| inner.wider_outer_share(&by_path));
+            let reasons: BTreeMap<String, String> = wider.map(|(share, why)| (share.paths[0].clone(), why)).collect();
+            if reasons.is_empty() {
+                return;
+            }
+            self.shares.retain(|share| !reasons.contains_key(&share.paths[0]));
+            self.left_out.extend(reasons.into_iter().map(|(export, text)| Note { export, text }));
+        }
+    }
+
     pub(super) fn find_outer_shares(&mut self) {
         let by_folder: BTreeMap<&Path, &Share> = self.shares.iter().map(|share| (share.folder.as_path(), share)).collect();
         let outer_of = |inner: &Share| inner.folder.ancestors().skip(1).find_map(|folder| relation(by_folder.get(folder)?, inner));

@@ -3,13 +3,15 @@
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
+use ipnet::IpNet;
 use rpc::proto::v1::change_catalog_request::Change;
 use serde::Serialize;
 use tenure_catalog::{document, quoted};
 use tenure_common::output::printable;
 use toml::{Table, Value};
 
-use super::nested::Outer;
+use super::clients::Rights;
+use super::nested::{FormerExport, Outer};
 
 /// Something that is not carried over, or the reason for which an export is left out.
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -29,6 +31,7 @@ pub(super) struct Share {
     pub(super) keys: Table,
     /// The keys that the export's clients give.
     pub(super) client_keys: Table,
+    pub(super) rules: Vec<(IpNet, Rights)>,
     /// An earlier import has added it.
     pub(super) exists: bool,
     pub(super) outer: Option<Outer>,
@@ -38,6 +41,8 @@ pub(super) struct Share {
 pub(super) struct Plan {
     #[serde(skip)]
     pub(super) shares: Vec<Share>,
+    #[serde(skip)]
+    pub(super) former_exports: Vec<FormerExport>,
     pub(super) not_carried: Vec<Note>,
     pub(super) left_out: Vec<Note>,
 }
@@ -74,6 +79,7 @@ impl Plan {
         let Some((_, index)) = mentioned.min() else { return false };
         let share = self.shares.remove(index);
         self.note_left_out(&share.paths[0], refusal.trim_end_matches(". Nothing was changed"));
+        self.leave_out_wider_outer_shares();
         true
     }
 }

@@ -5,12 +5,14 @@ use std::ops::Bound;
 use std::path::{Path, PathBuf};
 
 use files::NfsSecurity;
+use ipnet::IpNet;
 use rustix::fs::{StatVfsMountFlags, statvfs};
 use tenure_catalog::{Record, folder_of, key};
 use toml::{Table, Value};
 
 use super::Export;
-use super::clients::{Addresses, Client, rules};
+use super::clients::{Addresses, Rights, rules};
+use super::nested::FormerExport;
 use super::plan::{Plan, Share};
 use crate::import::existing::{Existing, agree_with, keys_of, real_folder};
 use crate::import::names::Names;
@@ -40,6 +42,7 @@ impl Plan {
         let mut surroundings = Surroundings::of(&exports, addresses, mount_points, existing);
         for mut export in exports {
             let path = export.paths[0].clone();
+            self.former_exports.push(FormerExport::of(&export, addresses));
             match surroundings.share_for(&mut export) {
                 Ok(share) => self.shares.push(share),
                 Err(why) => {
@@ -54,6 +57,7 @@ impl Plan {
                 self.note(&path, text);
             }
         }
+        self.leave_out_wider_outer_shares();
         self.find_outer_shares();
     }
 }
@@ -82,7 +86,8 @@ impl<'a> Surroundings<'a> {
     /// The error says why the export is left out.
     fn share_for(&mut self, export: &mut Export) -> Result<Share, String> {
         let folder = export.folder.clone()?;
-        let client_keys = keys_for(&export.clients, self.addresses, &mut export.notes)?;
+        let rules = rules(&export.clients, self.addresses, &mut export.notes)?;
+        let client_keys = keys_for(&rules, &mut export.notes)?;
         let paths = self.own_paths(export);
         paths.iter().try_for_each(|path| check_path(path))?;
         self.check_mounts_below(&folder, export.shows_mounts)?;
@@ -96,7 +101,7 @@ impl<'a> Surroundings<'a> {
         keys.insert("name".to_owned(), name.clone().into());
         keys.insert(key::NFS_PATH.name.to_owned(), paths.iter().chain(earlier_paths).cloned().collect::<Vec<_>>().into());
         keys.extend(client_keys.clone());
-        Ok(Share { name, paths, folder, keys, client_keys, exists: before.is_some(), outer: None })
+        Ok(Share { name, paths, folder, keys, client_keys, rules, exists: before.is_some(), outer: None })
     }
 
     /// The paths of an export that no other has.
@@ -167,8 +172,7 @@ fn keys_of_imported_share(share: &Record, folder: &Path, notes: &mut Vec<String>
 }
 
 /// The keys that the clients of an export give.
-fn keys_for(clients: &[Client], addresses: &Addresses, notes: &mut Vec<String>) -> Result<Table, String> {
-    let rules = rules(clients, addresses, notes)?;
+fn keys_for(rules: &[(IpNet, Rights)], notes: &mut Vec<String>) -> Result<Table, String> {
     let security = rules.iter().map(|(_, rights)| rights.security).max().ok_or("none of its clients can be carried over")?;
     let networks: Vec<String> = rules.iter().map(|(network, rights)| format!("{network}{}", rights.options)).collect();
     let mut keys = Table::new();

@@ -16,10 +16,12 @@ pub(super) fn addresses() -> Addresses {
     [("web.example.net".to_owned(), BTreeSet::from([[10, 0, 0, 7].into()]))].into()
 }
 
-/// The plan on a machine that has mounts at `/tank` and `/tank/private`.
+fn mount_points() -> BTreeSet<PathBuf> {
+    ["/", "/tank", "/tank/private"].map(PathBuf::from).into()
+}
+
 pub(super) fn completed(mut plan: Plan, exports: Vec<Export>, existing: &[Record]) -> Plan {
-    let mount_points = ["/", "/tank", "/tank/private"].map(PathBuf::from).into();
-    plan.add(exports, &addresses(), &mount_points, &Existing::of(existing.to_vec()));
+    plan.add(exports, &addresses(), &mount_points(), &Existing::of(existing.to_vec()));
     plan.note_nested_shares();
     plan
 }
@@ -27,7 +29,7 @@ pub(super) fn completed(mut plan: Plan, exports: Vec<Export>, existing: &[Record
 fn plan_beside(text: &str, existing: &[Record]) -> Plan {
     let mut plan = Plan::default();
     let lines = syntax::read(text, "exports", &mut plan);
-    completed(plan, linux::exports_of(lines, &Settings::default()), existing)
+    completed(plan, linux::exports_of(lines, &Settings::default(), &mount_points()), existing)
 }
 
 /// A folder with these files, which everybody may pass.
@@ -48,7 +50,7 @@ pub(super) fn folder_with(files: &[(&str, &str)]) -> tempfile::TempDir {
 fn plan_with_settings(files: &[(&str, &str)], manage_gids: Option<bool>) -> Plan {
     let folder = folder_with(&[files, &[("exports", "/srv 10.0.0.7(rw,insecure)")]].concat());
     let mut plan = Plan::default();
-    let exports = linux::read(&folder.path().join("exports"), manage_gids, &mut plan).unwrap();
+    let exports = linux::read(&folder.path().join("exports"), manage_gids, &mount_points(), &mut plan).unwrap();
     completed(plan, exports, &[])
 }
 
@@ -111,7 +113,46 @@ fn no_machine_gets_more_than_linux_gives_it() {
     for refused_by_linux in ["10.0.0.7(ro)(rw)", "10.0.0.7(RW)", "10.0.0.7(rw, sync)", "\\ \n10.0.0.7(rw)", "\n  10.0.0.7(rw)"] {
         assert_eq!(networks(refused_by_linux), "", "{refused_by_linux}");
     }
-    assert_eq!(networks("10.0.0.7(rw), 10.0.0.8(rw)"), "10.0.0.7/32 10.0.0.8/32");
+    assert_eq!(networks("10.0.0.0/24(rw) 10.0.0.7(ro) \\ \n 10.0.0.8(ro)"), "10.0.0.7/32(ro) 10.0.0.0/24");
+}
+
+#[test]
+fn the_import_stops_reading_a_file_where_linux_does() {
+    let around = |word: &str| plan(&format!("/a 10.0.0.1(rw)\n/b 10.0.0.2(rw) {word} 10.0.0.4(rw)\n/c 10.0.0.5(rw)"));
+    let options = ["rx", "RW", "rw,,sync", "rw;sync", "manage_gids", "anonuid=bob", "fsid=x", "fsid", "sec=sys:krb", "ro=1"];
+    let clients = ["10.0.0.3(rw, sync)", "10.0.0.3(rw),", "10.0.0.3(rw", "10.0.0.3(ro)(rw)", "-maproot=root", "\"10.0.0.3"];
+    for word in options.map(|options| format!("10.0.0.3({options})")).into_iter().chain(clients.map(str::to_owned)) {
+        let plan = around(&word);
+        assert_eq!(lists(&plan, "nfs"), ["10.0.0.1/32(secure)", "10.0.0.2/32(secure)"], "{word}");
+        assert!(plan.notes_for_people().contains("line 2 of exports"), "{word}");
+    }
+    for options in ["", "rw,", "refer=/x@h", "sec=none", "fsid=0x10", "fsid=01234567-89ab-cdef-0123-456789abcdef", "anonuid=-1"] {
+        assert_eq!(around(&format!("10.0.0.3({options})")).shares.len(), 3, "{options}");
+    }
+}
+
+#[test]
+fn a_client_with_the_option_mountpoint_needs_that_mount() {
+    let paths = |text: &str| lists(&plan(text), "nfs_path");
+    assert_eq!(paths("/tank/private *(mountpoint)\n/tank/a *(mp=/tank)"), ["/tank/a", "/tank/private"]);
+    assert_eq!(paths("/tank/a *(mp)\n/tank/b *(mp=/disk)"), [""; 0]);
+    assert!(plan("/disk *(mp)").notes_for_people().contains("a mount at /disk"));
+}
+
+#[test]
+fn no_client_mounts_an_inner_export_with_more_rights_through_the_outer_one() {
+    let paths = |inner: &str| lists(&plan(&format!("/srv 10.0.0.0/24(rw)\n/srv/a/b {inner}")), "nfs_path").join(" ");
+    assert_eq!(paths("@guests(ro)"), "");
+    assert_eq!(paths("10.0.1.7(ro) *.guests.example.net(ro)"), "/srv/a/b");
+    assert_eq!(paths("10.0.0.7(rw,xprtsec=tls)"), "");
+    assert_eq!(paths("10.0.1.7(rw,xprtsec=tls)"), "/srv");
+    assert_eq!(paths("@staff(rw)"), "/srv");
+    assert_eq!(paths("10.0.0.0/16(ro) @guests(ro)"), "/srv /srv/a/b");
+
+    let mut refused = plan("/srv 10.0.0.0/24(rw)\n/srv/a 10.0.0.0/24(rw)\n/srv/a/b 10.0.0.7(ro)");
+    assert!(refused.leave_out("share 'b' cannot be used"));
+    assert!(refused.shares.is_empty());
+    assert!(refused.notes_for_people().contains("left out /srv: it could give 10.0.0.7 more than before in /srv/a/b"));
 }
 
 #[test]
@@ -123,10 +164,19 @@ fn kerberos_for_one_client_holds_for_the_share_and_leaves_nfs_3_off() {
 
 #[test]
 fn each_refusal_names_its_word_and_what_to_write() {
-    let plan = plan("/a 192.168.1.*(rw)\n/b @staff\n/c -maproot=root\nsrv *\n/d *(rw\n/e *(anonuid=bob)\n/f *(sec=none)");
-    let notes = plan.notes_for_people();
-    assert!(plan.shares.is_empty(), "{notes}");
-    for word in ["192.168.1.*", "@staff", "maproot=root", "line 4 of exports", "line 5 of exports", "anonuid=bob", "option sec"] {
+    let cases = [
+        ("/a 192.168.1.*(rw)", "192.168.1.*"),
+        ("/b @staff", "@staff"),
+        ("/c -maproot=root", "maproot=root"),
+        ("srv *", "line 1 of exports"),
+        ("/d *(rw", "line 1 of exports"),
+        ("/e *(anonuid=bob)", "anonuid=bob"),
+        ("/f *(sec=none)", "option sec"),
+    ];
+    for (text, word) in cases {
+        let plan = plan(text);
+        let notes = plan.notes_for_people();
+        assert!(plan.shares.is_empty(), "{notes}");
         let line = notes.lines().find(|line| line.contains(word)).unwrap_or_else(|| panic!("{word} is missing in {notes}"));
         assert!(line.contains("write") || line.contains("as in"), "{line}");
     }
@@ -283,6 +333,6 @@ fn long_lists_are_planned_without_comparing_each_line_with_all_others() {
 #[test]
 fn a_file_of_ganesha_is_sent_to_its_own_import() {
     let folder = folder_with(&[("exports", "# ours\nExport{\n Path = /srv;\n}\n")]);
-    let refusal = linux::read(&folder.path().join("exports"), None, &mut Plan::default()).unwrap_err();
+    let refusal = linux::read(&folder.path().join("exports"), None, &mount_points(), &mut Plan::default()).unwrap_err();
     assert!(refusal.to_string().contains("tenure import ganesha"), "{refusal}");
 }

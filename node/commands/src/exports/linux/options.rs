@@ -1,12 +1,14 @@
 //! Turns the options of one client of an export into those of a share's network.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
 use files::{ExportOptions, NfsSecurity, UnknownOption};
 
 use super::settings::Settings;
 use super::syntax::Entry;
 use crate::exports::clients::Rights;
+use crate::import::existing::real_folder;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Fault {
@@ -14,8 +16,8 @@ pub(super) enum Fault {
     Option(#[from] UnknownOption),
     #[error("the option sec names no flavor that the nodes have: write sec=sys, krb5, krb5i or krb5p")]
     Flavor,
-    #[error("Linux refuses the option {0}: write it in lower case")]
-    Case(String),
+    #[error("its option mountpoint demands a mount at {}, and there is none: mount it, or remove that option", .0.display())]
+    Unmounted(PathBuf),
     #[error("only some of its flavors act as the user of anonuid and anongid: write the same squash options for all")]
     Squash,
 }
@@ -30,6 +32,40 @@ type Limits = [bool; LIMITS.len()];
 /// These are the defaults of exports(5).
 const DEFAULT_LIMITS: Limits = [true, true, false, true];
 
+/// The names of the option that serves an export only while a file system is mounted.
+const MOUNT_POINT: [&str; 2] = ["mp", "mountpoint"];
+
+/// False for an option that `exportfs` refuses.
+pub(super) fn is_known_to_linux(option: &str) -> bool {
+    let has_only = |list: &str, known: &[&str]| list.split(':').all(|item| known.contains(&item));
+    match option.split_once('=') {
+        Some(("anonuid" | "anongid", id)) => id.parse::<i64>().is_ok(),
+        Some(("fsid", id)) => {
+            let is_uuid = id.chars().filter(char::is_ascii_hexdigit).count() == 32;
+            let is_number = id.strip_prefix("0x").map_or(id.parse(), |digits| i64::from_str_radix(digits, 16)).is_ok();
+            id == "root" || is_uuid || is_number
+        }
+        Some(("sec", flavors)) => has_only(flavors, &["sys", "unix", "krb5", "krb5i", "krb5p", "none", "null"]),
+        Some(("xprtsec", modes)) => has_only(modes, &["none", "tls", "mtls"]),
+        Some((name, _)) => ["mp", "mountpoint", "refer", "replicas", "reexport", "squash_uids", "squash_gids"].contains(&name),
+        None if MOUNT_POINT.contains(&option) => true,
+        // A share's key takes more than Linux does: these words, any case, and other separators.
+        None if ["", "fsid", "manage_gids"].contains(&option) => false,
+        None => option.chars().all(|letter| letter.is_ascii_lowercase() || letter == '_') && ExportOptions::parse(option).is_some(),
+    }
+}
+
+/// Fails if the client's option `mountpoint` names a folder that has no mount. `top` is `rootdir`.
+pub(super) fn check_mounted(entry: &Entry, folder: &Path, top: &Path, mount_points: &BTreeSet<PathBuf>) -> Result<(), Fault> {
+    let mut options = entry.all_options().map(|word| word.split_once('=').unwrap_or((word, "")));
+    let point = match options.rfind(|(name, _)| MOUNT_POINT.contains(name)) {
+        None => return Ok(()),
+        Some((_, "")) => folder.to_owned(),
+        Some((_, path)) => real_folder(&top.join(path.trim_start_matches('/'))),
+    };
+    if mount_points.contains(&point) { Ok(()) } else { Err(Fault::Unmounted(point)) }
+}
+
 /// The options of a client, sorted by whether they can differ between its flavors.
 struct Sorted<'a> {
     by_flavor: BTreeMap<NfsSecurity, Limits>,
@@ -38,7 +74,7 @@ struct Sorted<'a> {
 
 /// A flavor starts with the limits that hold where `sec=` first names it. A later option changes
 /// only the flavors of the last `sec=` in its own list.
-fn sorted(entry: &Entry) -> Result<Sorted<'_>, Fault> {
+fn sorted(entry: &Entry) -> Sorted<'_> {
     let mut sorted = Sorted { by_flavor: BTreeMap::new(), of_all_flavors: Vec::new() };
     let mut latest = DEFAULT_LIMITS;
     let mut names_flavors = false;
@@ -57,9 +93,7 @@ fn sorted(entry: &Entry) -> Result<Sorted<'_>, Fault> {
                 for flavor in &active {
                     sorted.by_flavor.entry(*flavor).or_insert(latest);
                 }
-            } else if name.contains(char::is_uppercase) {
-                return Err(Fault::Case(word.clone()));
-            } else if !["mp", "mountpoint"].contains(&name) {
+            } else if !MOUNT_POINT.contains(&name) {
                 sorted.of_all_flavors.push(word);
             }
         }
@@ -67,7 +101,7 @@ fn sorted(entry: &Entry) -> Result<Sorted<'_>, Fault> {
     if !names_flavors {
         sorted.by_flavor.insert(NfsSecurity::Sys, latest);
     }
-    Ok(sorted)
+    sorted
 }
 
 fn options_with(limits: Limits, others: &[&str]) -> Result<ExportOptions, UnknownOption> {
@@ -79,7 +113,7 @@ fn options_with(limits: Limits, others: &[&str]) -> Result<ExportOptions, Unknow
 
 /// A share has one rule for all flavors of a client, so each limit of any flavor holds.
 pub(super) fn rights_of(entry: &Entry, settings: &Settings, notes: &mut Vec<String>) -> Result<Rights, Fault> {
-    let Sorted { by_flavor, of_all_flavors } = sorted(entry)?;
+    let Sorted { by_flavor, of_all_flavors } = sorted(entry);
     let security = *by_flavor.keys().next().ok_or(Fault::Flavor)?;
     let strictest: Limits = std::array::from_fn(|index| by_flavor.values().any(|limits| limits[index]));
     let mut options = options_with(strictest, &of_all_flavors)?;
@@ -98,7 +132,7 @@ pub(super) fn notes_on_lost_options(entry: &Entry) -> impl Iterator<Item = Strin
     entry.all_options().filter_map(|word| {
         let consequence = match word.split('=').next()? {
             "crossmnt" | "nohide" => "with NFS 3, an export below this one needs a mount of its own",
-            "mp" | "mountpoint" => "the nodes do not check that the folder is a mount point",
+            "mp" | "mountpoint" => "it takes two nodes to notice later that the mount is missing",
             "subtree_check" => "a file handle works wherever its file lies in the share",
             "no_acl" => "the ACLs of the host always bind",
             "insecure_locks" | "no_auth_nlm" => "a lock always needs a right to its file",

@@ -2,6 +2,7 @@
 
 use tenure_catalog::quoted;
 
+use super::options::is_known_to_linux;
 use crate::exports::plan::Plan;
 use crate::exports::tidy_path;
 
@@ -34,9 +35,8 @@ struct WholeLine {
     words: Vec<String>,
     word: String,
     is_in_quotes: bool,
-    is_in_parentheses: bool,
-    /// A slip because of which Linux gives the line's clients less than it seems to.
-    slip: Option<&'static str>,
+    /// The number of words after which Linux ends the line although it seems to go on, and why.
+    early_end: Option<(usize, &'static str)>,
 }
 
 impl WholeLine {
@@ -46,11 +46,13 @@ impl WholeLine {
         }
     }
 
+    fn end_early(&mut self, why: &'static str) {
+        self.early_end.get_or_insert((self.words.len(), why));
+    }
+
     /// Adds a line of the file. True if a backslash continues it.
     fn add(&mut self, text: &str) -> bool {
-        if text.trim_end().ends_with('\\') && !text.ends_with('\\') && !text.contains('#') {
-            self.slip = Some("a space follows the backslash, so Linux does not continue the line");
-        }
+        let has_space_at_end = text.ends_with(char::is_whitespace);
         let text = text.trim_end();
         let continued = text.strip_suffix('\\');
         for character in continued.unwrap_or(text).chars().chain([' ']) {
@@ -58,17 +60,12 @@ impl WholeLine {
                 '"' => self.is_in_quotes = !self.is_in_quotes,
                 _ if self.is_in_quotes => self.word.push(character),
                 '#' if self.word.is_empty() => return false,
-                // Only a client has options, so a path may have any parenthesis.
-                '(' | ')' if !self.words.is_empty() => {
-                    self.is_in_parentheses = character == '(';
-                    self.word.push(character);
-                }
-                _ if character.is_whitespace() && self.is_in_parentheses => {
-                    self.slip = Some("the options have a space, so Linux refuses them");
-                }
                 _ if character.is_whitespace() => self.end_word(),
                 _ => self.word.push(character),
             }
+        }
+        if continued.is_some() && has_space_at_end {
+            self.end_early("a space follows the backslash, so Linux does not continue the line");
         }
         continued.is_some()
     }
@@ -121,7 +118,7 @@ fn lines_of(text: &str) -> Vec<WholeLine> {
             && !text.trim_start().starts_with('#')
             && !is_printed_client(text)
         {
-            line.slip = Some("the path's line lacks a backslash, so Linux ignores the next one");
+            line.end_early("the path's line lacks a backslash, so Linux ignores the next one");
         }
         let text = with_quoted_path(text, texts.get(index + 1).copied());
         is_continued = lines.last_mut().is_some_and(|line| line.add(&text));
@@ -130,7 +127,21 @@ fn lines_of(text: &str) -> Vec<WholeLine> {
 }
 
 fn options_in(text: &str) -> Vec<String> {
-    text.split(',').filter(|word| !word.is_empty()).map(str::to_owned).collect()
+    text.split_terminator(',').map(str::to_owned).collect()
+}
+
+/// Why Linux reads neither this word after a path, nor the rest of the file.
+fn fatal_fault_of(word: &str) -> Option<String> {
+    let options = match (word.strip_prefix('-'), word.split_once('(')) {
+        (Some(options), _) => Some(options),
+        (None, Some((_, options))) => options.strip_suffix(')'),
+        (None, None) => return None,
+    };
+    let Some(options) = options else {
+        return Some(format!("{} does not end with the parenthesis after its options, which may have no space", quoted(word)));
+    };
+    let unknown = options_in(options).into_iter().find(|option| !is_known_to_linux(option))?;
+    Some(format!("Linux does not know the option {}", quoted(&unknown)))
 }
 
 fn entries_in(words: &[String]) -> Vec<Entry> {
@@ -141,41 +152,47 @@ fn entries_in(words: &[String]) -> Vec<Entry> {
             defaults.extend(options_in(options));
             continue;
         }
-        // A stray comma between two clients must not become a rule for all machines.
-        let word = word.trim_matches(',');
         let (name, options) = word.split_once('(').unwrap_or((word, ""));
-        if !word.is_empty() {
-            clients.push(Entry {
-                name: name.to_owned(),
-                defaults: defaults.clone(),
-                options: options_in(options.trim_end_matches(')')),
-            });
-        }
-    }
-    if clients.is_empty() {
-        clients.push(Entry { name: "*".to_owned(), defaults, options: Vec::new() });
+        clients.push(Entry {
+            name: name.to_owned(),
+            defaults: defaults.clone(),
+            options: options_in(options.trim_end_matches(')')),
+        });
     }
     clients
 }
 
-/// The exports of a file. A line that is none gets a note.
+/// The exports that Linux reads from a file. Each part that it does not read gets a note.
 pub(in crate::exports) fn read(text: &str, file: &str, plan: &mut Plan) -> Vec<Line> {
+    const ADVICE: &str = "write a line such as /srv/media 10.0.0.0/24(rw)";
     let mut exports = Vec::new();
     for mut line in lines_of(text) {
         line.end_word();
-        let Some((path, clients)) = line.words.split_first() else { continue };
-        let fault = if line.is_in_quotes || line.is_in_parentheses {
-            "a quote or a parenthesis is not closed".to_owned()
-        } else if let Some(slip) = line.slip {
-            slip.to_owned()
-        } else if path.starts_with('/') {
-            exports.push(Line { path: tidy_path(&unescaped(path)), entries: entries_in(clients) });
-            continue;
-        } else {
-            format!("{} is no absolute path", quoted(path))
-        };
-        let text = format!("{fault}: write a line such as /srv/media 10.0.0.0/24(rw)");
-        plan.note_left_out(format!("line {} of {file}", line.number), text);
+        let Some(path) = line.words.first() else { continue };
+        let place = format!("line {} of {file}", line.number);
+        let mut fatal = line.words.iter().enumerate().skip(1).find_map(|(index, word)| Some((index, fatal_fault_of(word)?)));
+        if line.is_in_quotes {
+            fatal.get_or_insert((line.words.len() - 1, "a quote is not closed".to_owned()));
+        }
+        let mut end = fatal.as_ref().map(|(index, _)| *index);
+        if let Some((index, why)) = line.early_end {
+            plan.note_left_out(&place, format!("{why}: {ADVICE}"));
+            end = Some(end.map_or(index, |end| end.min(index)));
+        }
+        let mut entries = entries_in(line.words.get(1..end.unwrap_or(line.words.len())).unwrap_or_default());
+        // A line without a client is for all machines. That must not follow from a slip.
+        if entries.is_empty() && end.is_none() {
+            entries = entries_in(&[&line.words[1..], &["*".to_owned()]].concat());
+        }
+        if !path.starts_with('/') {
+            plan.note_left_out(&place, format!("{} is no absolute path: {ADVICE}", quoted(path)));
+        } else if !entries.is_empty() {
+            exports.push(Line { path: tidy_path(&unescaped(path)), entries });
+        }
+        if let Some((_, fault)) = fatal {
+            plan.note_left_out(place, format!("{fault}. Linux ignores the file from there on, and so does the import: {ADVICE}"));
+            break;
+        }
     }
     exports
 }
