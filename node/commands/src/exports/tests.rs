@@ -119,7 +119,7 @@ fn no_machine_gets_more_than_linux_gives_it() {
 #[test]
 fn the_import_stops_reading_a_file_where_linux_does() {
     let around = |word: &str| plan(&format!("/a 10.0.0.1(rw)\n/b 10.0.0.2(rw) {word} 10.0.0.4(rw)\n/c 10.0.0.5(rw)"));
-    let options = ["rx", "RW", "rw,,sync", "rw;sync", "manage_gids", "anonuid=bob", "fsid=x", "fsid", "sec=sys:krb", "ro=1"];
+    let options = ["rx", "RW", "rw,,sync", "rw;sync", "manage_gids", "anonuid=bob", "fsid=08", "fsid", "sec=sys:krb", "ro=1"];
     let clients = ["10.0.0.3(rw, sync)", "10.0.0.3(rw),", "10.0.0.3(rw", "10.0.0.3(ro)(rw)", "-maproot=root", "\"10.0.0.3"];
     for word in options.map(|options| format!("10.0.0.3({options})")).into_iter().chain(clients.map(str::to_owned)) {
         let plan = around(&word);
