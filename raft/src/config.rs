@@ -73,6 +73,13 @@ impl Config {
         }
     }
 
+    /// The leader skips the heartbeat of a follower that has answered so recent a message. An idle
+    /// follower thus gets every second one. A heartbeat must never be later than the election timeout.
+    pub(crate) fn heartbeat_skipped_within(&self) -> Duration {
+        let spare = self.election_timeout_min.saturating_sub(self.heartbeat + Duration::from_millis(1));
+        (self.heartbeat * 6 / 5).min(spare)
+    }
+
     /// The pause between two heartbeats to a learner. It holds no election, so it needs fewer than a voter.
     pub(crate) fn learner_heartbeat(&self) -> Duration {
         self.election_timeout_max

@@ -30,6 +30,7 @@ pub use config::MachineConfig;
 pub use handle::MachineHandle;
 pub use keeper::Keeper;
 pub use open::{LoadError, Logged, Opened};
+pub use raft_impl::SharedMachine;
 
 use crate::host::Observer;
 use crate::outbox::Outbox;
@@ -39,7 +40,7 @@ use archive::Archive;
 use markers::Markers;
 
 /// openraft with this state machine.
-pub type Raft = openraft::Raft<TypeConfig, Machine>;
+pub type Raft = openraft::Raft<TypeConfig, SharedMachine>;
 
 /// The replicated state machine.
 pub struct Machine {

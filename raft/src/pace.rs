@@ -21,9 +21,10 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use crate::machine::Raft;
 use crate::types::{NodeId, TypeConfig};
 
-/// The longest time for which the leader keeps an entry or a commit from a learner.
-const LEARNER_PAUSE: Duration = Duration::from_millis(50);
-/// The longest such pause for a voter. A commit is late by this much if the voter that it counts on fails.
+/// The longest time for which the leader keeps an entry or a commit from a follower that no commit needs.
+const SPARE_PAUSE: Duration = Duration::from_millis(50);
+/// The longest time for which it keeps the news of a commit from a voter that it counts on. It checks
+/// as often whether it needs a spare voter, so a commit is late by this much if a voter fails.
 const VOTER_PAUSE: Duration = Duration::from_millis(8);
 /// The leader does not count on a voter that takes longer to store entries.
 const QUICK: Duration = Duration::from_millis(4);
@@ -62,13 +63,10 @@ impl Follower {
 }
 
 impl Known {
-    /// How long a follower may wait for entries, and how long for the news of a commit.
-    fn pauses(&self, node: NodeId) -> (Duration, Duration) {
-        let Some(rank) = self.voters.iter().position(|voter| *voter == node) else {
-            return if self.followers.contains_key(&node) { (LEARNER_PAUSE, LEARNER_PAUSE) } else { Default::default() };
-        };
-        let quick_ahead = self.voters[..rank].iter().filter(|voter| self.followers[voter].is_quick()).count();
-        (if quick_ahead >= self.needed { VOTER_PAUSE } else { Duration::ZERO }, VOTER_PAUSE)
+    /// True if a commit needs no answer of this follower.
+    fn is_spare(&self, node: NodeId) -> bool {
+        let Some(rank) = self.voters.iter().position(|voter| *voter == node) else { return self.followers.contains_key(&node) };
+        self.voters[..rank].iter().filter(|voter| self.followers[voter].is_quick()).count() >= self.needed
     }
 
     fn hurry(&self, node: NodeId) {
@@ -179,16 +177,18 @@ impl Pace {
         requests: &mut (impl Stream<Item = Append> + Unpin),
         pauses_from: Option<Instant>,
     ) -> Option<Append> {
-        let (hurry, (entries_pause, commit_pause)) = {
-            let known = self.0.lock();
-            (known.followers.get(&node).map(|follower| Arc::clone(&follower.hurry)), known.pauses(node))
-        };
+        let hurry = self.0.lock().followers.get(&node).map(|follower| Arc::clone(&follower.hurry));
         let Some((hurry, from)) = hurry.zip(pauses_from) else {
             return requests.next().await;
         };
-        let is_hurried = !entries_pause.is_zero() && timeout_at(from + entries_pause, hurry.notified()).await.is_ok();
+        let is_spare = || self.0.lock().is_spare(node);
+        let pause_ends = from + SPARE_PAUSE;
+        let mut is_hurried = false;
+        while !is_hurried && Instant::now() < pause_ends && is_spare() {
+            is_hurried = timeout_at(pause_ends.min(Instant::now() + VOTER_PAUSE), hurry.notified()).await.is_ok();
+        }
         let mut request = requests.next().await?;
-        let until = Instant::now() + commit_pause;
+        let until = Instant::now() + if is_spare() { SPARE_PAUSE } else { VOTER_PAUSE };
         // A request without entries tells of a commit, and the next request tells of it too.
         while request.entries.is_empty() && !is_hurried {
             tokio::select! {

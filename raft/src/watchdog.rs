@@ -70,6 +70,10 @@ impl Watchdog {
             };
             let (now, written) = (Instant::now(), Written::of(&self.raft.metrics().borrow_watched()));
             others.look(now, term, &written);
+            if written.voters.values().all(|has| *has == written.end) {
+                // No disk has work, so there is no pace to measure.
+                look.reset_after(patience.min(self.election_timeout));
+            }
             if hanging > patience
                 && handing_over.is_empty()
                 && !pause.lasts(now)

@@ -18,7 +18,7 @@ use crate::error::StartError;
 use crate::fatal::FatalSignal;
 use crate::host::{Host, Monotonic};
 use crate::leadership::{Heard, Leadership, watch_leadership};
-use crate::machine::{Logged, Machine, MachineConfig, MachineHandle, Opened, Raft};
+use crate::machine::{Logged, Machine, MachineConfig, MachineHandle, Opened, Raft, SharedMachine};
 use crate::membership::finish_changes;
 use crate::network::Links;
 use crate::peer::PeerEndpoint;
@@ -44,7 +44,8 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
     let logged = Logged { purged: state.last_purged_log_id.map(|id| id.index), last: state.last_log_id.map(|id| id.index) };
     let opened = Machine::open(machine_config(&config), checkpoint, snapshots.clone(), logged).await?;
     let Opened { machine, keeper, refills, waiters, progress } = opened;
-    let (pace, machine) = (machine.pace.clone(), machine.observed(host.observer));
+    let pace = machine.pace.clone();
+    let (machine, of_readers) = SharedMachine::new(machine.observed(host.observer));
     let mut links = Links::new(
         config.node,
         Arc::clone(&transport),
@@ -63,7 +64,7 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
     let stop = CancellationToken::new();
     let heard = Heard::new();
     let tasks = TaskTracker::new();
-    let machine = MachineHandle::new(raft.clone(), waiters, progress);
+    let machine = MachineHandle::new(raft.clone(), of_readers, waiters, progress);
     tasks.spawn(keeper.run(machine.clone(), stop.clone()));
     tasks.spawn(stop.clone().run_until_cancelled_owned(machine.clone().refill(refills)));
     let (leadership, watching) = watch_leadership(raft.server_metrics(), heard.clone(), silence_max(&config), stop.clone());
@@ -189,6 +190,7 @@ fn raft_config(config: &Config) -> Result<openraft::Config, StartError> {
     openraft::Config {
         cluster_name: config.cluster.to_string(),
         heartbeat_interval: millis(config.heartbeat),
+        heartbeat_min_interval: Some(millis(config.heartbeat_skipped_within())),
         election_timeout_min: millis(config.election_timeout_min),
         election_timeout_max: millis(config.election_timeout_max),
         install_snapshot_timeout: millis(config.snapshot_timeout),

@@ -1,10 +1,11 @@
 //! Access to the state machine for the rest of the node.
 
+use std::sync::Weak;
 use std::time::Duration;
 
 use lease::{Incarnation, ServerId, State, View};
 use openraft::async_runtime::WatchReceiver;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Mutex, mpsc, watch};
 
 use super::{Machine, Raft};
 use crate::blocking::off_thread;
@@ -17,14 +18,15 @@ use crate::types::LogId;
 #[derive(Clone)]
 pub struct MachineHandle {
     raft: Raft,
+    machine: Weak<Mutex<Machine>>,
     waiters: Waiters,
     progress: watch::Receiver<Progress>,
 }
 
 impl MachineHandle {
     /// A handle to the state machine that this Raft node drives.
-    pub fn new(raft: Raft, waiters: Waiters, progress: watch::Receiver<Progress>) -> MachineHandle {
-        MachineHandle { raft, waiters, progress }
+    pub fn new(raft: Raft, machine: Weak<Mutex<Machine>>, waiters: Waiters, progress: watch::Receiver<Progress>) -> MachineHandle {
+        MachineHandle { raft, machine, waiters, progress }
     }
 
     /// Who waits for what on this node.
@@ -45,15 +47,9 @@ impl MachineHandle {
     where
         T: Send + 'static,
     {
-        // openraft's `with_state_machine` logs an error if the caller has stopped waiting. That is
-        // normal here, for example when a client disconnects.
-        let (reply, result) = oneshot::channel();
-        let request = self.raft.external_state_machine_request(move |machine| {
-            let _caller_is_gone = reply.send(f(machine));
-            Box::pin(std::future::ready(()))
-        });
-        request.await.map_err(|_| Unavailable::Stopping)?;
-        result.await.map_err(|_| Unavailable::Stopping)
+        let machine = self.machine.upgrade().ok_or(Unavailable::Stopping)?;
+        let mut machine = machine.lock().await;
+        Ok(f(&mut machine))
     }
 
     /// Tells servers whose mailboxes have overflowed what they are owed, for as long as this is polled.

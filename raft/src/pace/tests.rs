@@ -78,14 +78,14 @@ async fn only_a_majority_gets_entries_at_once() {
     let (mut second, mut third, mut learner) = (Line::to(&pace, 2).await, Line::to(&pace, 3).await, Line::to(&pace, 4).await);
     assert_eq!(second.entry().await, ZERO);
     second.answer();
-    assert_eq!(third.entry().await, VOTER_PAUSE);
+    assert_eq!(third.entry().await, SPARE_PAUSE);
     third.answer();
-    assert_eq!(learner.entry().await + VOTER_PAUSE, LEARNER_PAUSE, "a pause counts from the last request");
+    assert_eq!([learner.entry().await, learner.entry().await], [ZERO, SPARE_PAUSE], "a pause counts from the last request");
 
     forward(&pace, third.node);
     assert_eq!([third.entry().await, third.entry().await], [ZERO; 2]);
     third.answer();
-    assert_eq!([second.entry().await, second.entry().await], [ZERO, VOTER_PAUSE]);
+    assert_eq!([second.entry().await, second.entry().await], [ZERO, SPARE_PAUSE]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -124,7 +124,7 @@ async fn all_followers_hear_at_once_of_a_pending_deletion_and_not_of_a_file_that
     let (mut second, mut learner) = (Line::to(&pace, 2).await, Line::to(&pace, 4).await);
     let closed = |delete| [Effect::Reply { to: REQUEST, outcome: Ok(Outcome::Closed { delete }) }];
     pace.applied(&closed(true), 1);
-    assert_eq!(learner.entry().await, LEARNER_PAUSE);
+    assert_eq!(learner.entry().await, SPARE_PAUSE);
     pace.applied(&closed(false), 1);
     assert_eq!([second.commit().await, learner.entry().await], [ZERO; 2]);
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use lease::limits::NAME_BYTES_MAX;
 use lease::{Caching, Command, FileKey, Open, SessionId};
-use openraft::storage::{RaftSnapshotBuilder, RaftStateMachine};
+use openraft::storage::RaftSnapshotBuilder;
 use tokio_util::sync::CancellationToken;
 
 use super::support::{CLUSTER, Log, feed, log_id, open};
@@ -72,7 +72,7 @@ impl Start {
     }
 
     async fn write_snapshot(&mut self) {
-        self.machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
+        self.machine.snapshot_builder().build_snapshot().await.unwrap();
     }
 
     /// What the table is, and where in the log.
@@ -212,11 +212,11 @@ async fn an_installed_snapshot_survives_a_restart() {
     let mut leader = source.start(None).await.unwrap();
     feed(&mut leader.machine, log.two_clients()).await.unwrap();
     feed(&mut leader.machine, log.conflict()).await.unwrap();
-    let snapshot = leader.machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
+    let snapshot = leader.machine.snapshot_builder().build_snapshot().await.unwrap();
 
     let mut start = disk.start(None).await.unwrap();
     let received = super::support::transfer(&snapshot.snapshot, &start.snapshots);
-    start.machine.install_snapshot(&snapshot.meta, received).await.unwrap();
+    start.machine.install(&snapshot.meta, received).await.unwrap();
     assert_eq!(start.stands(), leader.stands());
     drop(start);
     let mut again = disk.start(Some(6)).await.unwrap();

@@ -1,7 +1,7 @@
 //! Snapshots between nodes.
 
 use lease::{Effect, Outcome};
-use openraft::storage::{RaftSnapshotBuilder, RaftStateMachine};
+use openraft::storage::RaftSnapshotBuilder;
 
 use super::support::{CLUSTER, LIFE, Log, feed, in_memory, log_id, request_id, server, transfer};
 use crate::machine::{Logged, Machine, MachineConfig, Opened};
@@ -26,19 +26,19 @@ async fn a_node_that_was_away_gets_the_state_and_its_servers_what_they_are_owed(
     waiters.route(&[request_id(1, 3), request_id(2, 3), request_id(1, 99)]).unwrap();
 
     feed(&mut leader, log.conflict()).await.unwrap();
-    let mut builder = leader.get_snapshot_builder().await;
+    let mut builder = leader.snapshot_builder();
     // What is applied after the builder was made is not in the snapshot.
     let ack = log.acknowledge();
     feed(&mut leader, [ack.clone()]).await.unwrap();
     let snapshot = builder.build_snapshot().await.unwrap();
     assert_eq!(snapshot.meta.last_log_id, Some(log_id(6)));
-    assert_eq!(leader.get_current_snapshot().await.unwrap().unwrap().meta, snapshot.meta);
+    assert_eq!(leader.current_snapshot().unwrap().meta, snapshot.meta);
 
     let received = transfer(&snapshot.snapshot, &store);
-    away.install_snapshot(&snapshot.meta, received).await.unwrap();
+    away.install(&snapshot.meta, received).await.unwrap();
     assert_eq!(away.applied(), Some(log_id(6)));
     assert_eq!(progress.borrow().applied, Some(log_id(6)));
-    assert_eq!(away.get_current_snapshot().await.unwrap().unwrap().meta, snapshot.meta);
+    assert_eq!(away.current_snapshot().unwrap().meta, snapshot.meta);
     let owed = holder.next().await.unwrap();
     let is_break = |delivery: &Delivery| matches!(delivery, Delivery::Effect { index: 6, effect: Effect::Break(_) });
     assert_eq!(owed.iter().filter(|delivery| is_break(delivery)).count(), 1, "{owed:?}");
@@ -62,12 +62,12 @@ async fn an_older_snapshot_does_not_replace_a_newer_one() {
     let Opened { mut machine, .. } = in_memory(MachineConfig::default()).await;
     let mut log = Log::new();
     feed(&mut machine, log.two_clients()).await.unwrap();
-    let mut older = machine.get_snapshot_builder().await;
+    let mut older = machine.snapshot_builder();
     feed(&mut machine, log.conflict()).await.unwrap();
-    let newer = machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
+    let newer = machine.snapshot_builder().build_snapshot().await.unwrap();
     let returned = older.build_snapshot().await.unwrap();
     assert_eq!(returned.meta, newer.meta);
-    assert_eq!(machine.get_current_snapshot().await.unwrap().unwrap().meta, newer.meta);
+    assert_eq!(machine.current_snapshot().unwrap().meta, newer.meta);
 }
 
 #[tokio::test]
@@ -76,9 +76,9 @@ async fn a_snapshot_that_claims_another_position_is_refused() {
     let mut log = Log::new();
     feed(&mut machine, log.two_clients()).await.unwrap();
     let hash = machine.hash();
-    let mut snapshot = machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
+    let mut snapshot = machine.snapshot_builder().build_snapshot().await.unwrap();
     snapshot.meta.last_log_id = Some(log_id(9));
-    let error = machine.install_snapshot(&snapshot.meta, snapshot.snapshot).await.unwrap_err().to_string();
+    let error = machine.install(&snapshot.meta, snapshot.snapshot).await.unwrap_err().to_string();
     assert!(error.contains("the snapshot covers"), "{error}");
     assert_eq!((machine.applied(), machine.hash()), (Some(log_id(4)), hash), "nothing changed");
 }
@@ -90,7 +90,7 @@ async fn a_snapshot_whose_records_are_not_those_that_were_hashed_is_refused() {
     let mut log = Log::new();
     feed(&mut machine, log.two_clients()).await.unwrap();
     let view = machine.state().view();
-    let meta = machine.get_snapshot_builder().await.build_snapshot().await.unwrap().meta;
+    let meta = machine.snapshot_builder().build_snapshot().await.unwrap().meta;
     // One record is left out; the file itself is sound.
     let mut writer = SnapshotStore::in_memory(CLUSTER).write(&meta).unwrap();
     for group in view.groups().filter(|group| !matches!(group, lease::Group::Client(_))) {
@@ -99,7 +99,7 @@ async fn a_snapshot_whose_records_are_not_those_that_were_hashed_is_refused() {
         }
     }
     let file = writer.finish(view.hash().0).unwrap();
-    let error = other.install_snapshot(&meta, file).await.unwrap_err().to_string();
+    let error = other.install(&meta, file).await.unwrap_err().to_string();
     assert!(error.contains("the snapshot cannot be used"), "{error}");
     assert_eq!(other.applied(), None);
 }
