@@ -23,9 +23,11 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{FenceNode, connections};
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// How often the node lists the machine's connections. The listing is slow on a server with many
-/// clients.
+/// How often the node lists the machine's connections while it knows no daemon, or has trouble with
+/// one. A listing takes 10 ms of a processor, and more on a server with many clients.
 const LIST_EVERY: Duration = Duration::from_secs(5);
+/// How often it does so otherwise.
+const LIST_EVERY_WHILE_WELL: Duration = Duration::from_secs(25);
 const GREETS_WITHIN: Duration = Duration::from_secs(1);
 /// How long another node may take for its connections and its answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -60,6 +62,10 @@ impl Peers {
     fn note_round(&mut self, cut: &BTreeSet<SocketAddr>, begun: Instant, now: Instant) -> bool {
         self.cut_since = cut.iter().map(|daemon| (*daemon, self.cut_since.get(daemon).copied().unwrap_or(begun))).collect();
         self.cut_since.values().any(|since| now - *since >= CUT_MAX)
+    }
+
+    fn has_daemon(&self) -> bool {
+        self.known.values().any(|(_, is_daemon)| *is_daemon)
     }
 
     async fn refresh(&mut self, members: &[String]) {
@@ -127,12 +133,13 @@ impl FenceNode {
                 continue;
             }
             let (members, begun) = (self.other_members().await, Instant::now());
-            if peers.listed_at.is_none_or(|at| at.elapsed() >= LIST_EVERY) {
+            let is_slow = has_slow_call(&shares);
+            let is_well = !is_slow && silent.is_empty() && peers.has_daemon();
+            if peers.listed_at.is_none_or(|at| at.elapsed() >= if is_well { LIST_EVERY_WHILE_WELL } else { LIST_EVERY }) {
                 peers.refresh(&members).await;
             }
-            let is_slow = has_slow_call(&shares);
             silent = peers.silent(is_slow || !silent.is_empty()).await;
-            if is_slow && silent.is_empty() && peers.known.values().any(|(_, is_daemon)| *is_daemon) {
+            if is_slow && silent.is_empty() && peers.has_daemon() {
                 self.evict_absent(server, &shares, &mut evicted).await;
             }
             let (witnesses, is_slow_elsewhere) = self.greet_elsewhere(&members, &silent).await;
