@@ -58,7 +58,15 @@ impl Open {
         let alteration = NameChange::Alter(Alteration { aspect, value, is_uncertain: false });
         let intent = Intent::new(self.key.clone(), self.handle.table_path(), self.handle.parent(), alteration);
         let _underway = caller.service.changes.token();
+        let lock = match self.share.volume.lock_for_permissions(self.key.file) {
+            Some(lock) if aspect == Aspect::Permissions => caller.service.reserve_lock(lock).await,
+            _ => None,
+        };
         let (_, mut standing) = caller.intend(intent.with_key(Some(key))).await?;
+        if let Some(reserving) = lock {
+            // The task fails only if the node stops, and the change then fails too.
+            caller.wait_for_storage(reserving).await.ok();
+        }
         standing.note_begun();
         let plan = ChangePlan { operation, cost: Cost::Long, write_through: false };
         let attempted = self.attempt(caller, plan, asked, change).await;

@@ -74,6 +74,13 @@ impl Open {
         changed
     }
 
+    /// Tells the clients that cache or watch the file that another change has set its times too.
+    pub(crate) async fn report_new_times(&self, caller: &mut Caller<'_>) -> Result<()> {
+        self.settle(caller, &Operation::SetAttributes).await?;
+        self.share.changes.tell(&[Event::modified(&self.handle, CompletionFilter::LAST_ACCESS | CompletionFilter::LAST_WRITE)]);
+        Ok(())
+    }
+
     /// Sets extended attributes beside those that the file has. One without a value is removed.
     #[boxed]
     pub async fn set_extended(&self, caller: &mut Caller<'_>, attributes: Vec<FullEa>) -> Result<()> {

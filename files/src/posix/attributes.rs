@@ -126,12 +126,25 @@ impl Inode {
             return self.alter_special(caller, link, aspect, set).await;
         }
         let open = self.foreign(caller, AccessMask::WRITE_ATTRIBUTES)?;
-        if new.owners() != OwnerChange::default() {
-            let (share, token) = (Arc::clone(&self.share), Arc::clone(&caller.token));
-            let set = move |handle: &Handle| share.change_owners(&token, handle, new.owners());
-            open.change_permissions(caller, set).await?;
+        if new.owners() == OwnerChange::default() {
+            return open.set_times_once(caller, new.times()).await;
         }
-        open.set_times_once(caller, new.times()).await
+        // Linux sends the mode and the present time after each exclusive creation of NFS 3. A second
+        // "now" undoes no rival's change, so it shares the entry and the sync of the owners.
+        let is_now = |time| time == Some(NewTime::Now);
+        let touches = is_now(new.accessed) && is_now(new.written);
+        let share = Arc::clone(&self.share);
+        let token = Arc::clone(&caller.token);
+        let set = move |handle: &Handle| {
+            share.change_owners(&token, handle, new.owners())?;
+            if touches {
+                handle.set_times(new.times())?;
+                handle.keep_written(false);
+            }
+            Ok(())
+        };
+        open.change_permissions(caller, set).await?;
+        if touches { open.report_new_times(caller).await } else { open.set_times_once(caller, new.times()).await }
     }
 
     fn check_setting(&self, token: &Token, new: NewAttributes) -> Result<()> {

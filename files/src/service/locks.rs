@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use lease::{Access, Break, Caching, ClientGuid, Command, FileKey, LeaseKey, LeaseRequest, OpenId, Rejection, SessionId, Share};
 use parking_lot::Mutex;
 use tenure_sdk::CallError;
+use tokio::task::JoinHandle;
 
 use super::Service;
 use crate::terms::AccessMask;
@@ -85,6 +86,27 @@ impl Service {
     /// Waits for a lock. A `frequent` one is taken many times in a row.
     pub(crate) async fn lock(self: &Arc<Self>, file: FileKey, frequent: bool) -> Result<Lock, CallError> {
         let key = if frequent { self.begin_lease(&file) } else { None };
+        self.lock_under(file, key).await
+    }
+
+    /// Asks for a lock that a thread is about to take, so that it shares a log entry with the caller's
+    /// next request. The task ends when the node keeps the lock. None if the node has no lease to gain.
+    pub(crate) async fn reserve_lock(self: &Arc<Self>, file: FileKey) -> Option<JoinHandle<()>> {
+        let key = self.begin_lease(&file)?;
+        let service = Arc::clone(self);
+        let mut reserving = Box::pin(async move {
+            // After an error the thread asks again, and reports its own.
+            if let Ok(lock) = service.lock_under(file, Some(key)).await
+                && let Some(unkept) = service.keep_lock(lock)
+            {
+                service.unlock(unkept).await;
+            }
+        });
+        // The first poll queues the request. A new task might do that only after the caller's has left.
+        futures::poll!(&mut reserving).is_pending().then(|| tokio::spawn(reserving))
+    }
+
+    async fn lock_under(&self, file: FileKey, key: Option<LeaseKey>) -> Result<Lock, CallError> {
         let lock = self.open_lock(file.clone(), key).await;
         if !lock.as_ref().is_ok_and(|lock| lock.lease.is_some()) {
             self.locks.leases.lock().retain(|_, lease| Some(lease.key) != key);

@@ -46,7 +46,8 @@ pub(in crate::create) async fn open(
     if caller.service.deletes(&target.handle.key()).await != Some(false) {
         return Ok(None);
     }
-    let open = unrecorded(caller, share, wanted, target);
+    let mut open = unrecorded(caller, share, wanted, target);
+    open.is_posix = wanted.is_of_nfs();
     let stat = match target.stat {
         Some(stat) => stat,
         None => open.stat(caller).await?,

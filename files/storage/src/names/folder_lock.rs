@@ -49,18 +49,27 @@ impl Volume {
     /// Waits for a lock on the file or folder with this id. On a cluster file system the lease table grants it: `flock` of a folder succeeds there
     /// without reaching other nodes.
     pub(crate) fn exclusive<'a>(&self, file: &'a impl AsFd, id: FileId, guarded: Guarded) -> Result<Exclusive<'a>> {
-        let key = FileId::from_u128(xxh3_128_with_seed(&id.to_bytes(), guarded as u64));
+        let key = self.key_of_lock(id, guarded);
         let cluster = self.cluster().filter(|_| self.mount().locks_in_table() && !Mutation::LocksOnlyLocally.is_on());
         // A superseded job fails before it waits for the in-process lock. That lock's holder may be
         // waiting for a quarantine, which ends only after this job.
         if cluster.is_some() {
             Threads::refuse_superseded_job()?;
         }
-        let turn = self.in_process_locks().wait(key, if cluster.is_some() { REMOTE_WAIT_MAX } else { WAIT_MAX });
+        let turn = self.in_process_locks().wait(key.file, if cluster.is_some() { REMOTE_WAIT_MAX } else { WAIT_MAX });
         let frequent = !matches!(guarded, Guarded::Streams);
         let table =
-            cluster.map(|cluster| cluster.lock(FileKey { volume: self.id(), file: key, stream: None }, frequent)).transpose()?;
+            cluster.map(|cluster| cluster.lock(key, frequent)).transpose()?;
         Ok(Exclusive { host: cluster.is_none().then(|| exclusive(file)), table, turn })
+    }
+
+    fn key_of_lock(&self, id: FileId, guarded: Guarded) -> FileKey {
+        FileKey { volume: self.id(), file: FileId::from_u128(xxh3_128_with_seed(&id.to_bytes(), guarded as u64)), stream: None }
+    }
+
+    /// The lock in the table that a change of a file's permissions takes. None if the host locks the file.
+    pub fn lock_for_permissions(&self, id: FileId) -> Option<FileKey> {
+        self.mount().locks_in_table().then(|| self.key_of_lock(id, Guarded::Attributes))
     }
 }
 
