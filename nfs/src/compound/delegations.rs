@@ -229,7 +229,7 @@ impl Compound {
             let open = inode.open_delegated(caller, self.request(&client, name, wanted)).await?;
             part = Some(Part::of(open, name.0, wanted));
         }
-        self.finish_open(asked, (inode, part), (None, 0))
+        self.finish_open(asked, (inode, part), (false, 0))
     }
 
     pub(super) async fn return_delegation(&mut self, caller: &mut Caller<'_>, id: StateId) -> Result<()> {

@@ -6,15 +6,10 @@ use files::posix::{FileType, Inode, NewAttributes, SpecialKind};
 use super::Compound;
 use super::data::{refused_acl, set_acl, to_set};
 use super::listing::not_folder;
-use crate::attributes::{Fattr, SIZE, change, fresh_change};
-use crate::entries::{self, NewEntry, name_of, stale};
+use crate::attributes::{Fattr, SIZE, fresh_change};
+use crate::entries::{self, NewEntry, name_of};
 use crate::status::{Result, Status};
 use crate::xdr::Writer;
-
-/// The change attribute of a folder before an operation.
-pub(super) async fn change_of(caller: &mut Caller<'_>, folder: &Inode) -> Result<u64> {
-    Ok(change(folder.attributes(caller).await.map_err(stale)?.stat.changed))
-}
 
 /// The mode with which a new entry is made. If an ACL follows, nobody but the owner may use the
 /// entry before that. It fails for an ACL that the entry could not get.
@@ -34,9 +29,11 @@ pub(super) async fn initial_mode(
 }
 
 impl Compound {
-    /// Appends a change_info4. It is not atomic, because other nodes may have changed the folder meanwhile.
-    pub(super) fn tell_change(&mut self, before: u64) {
-        self.out.flag(false).u64(before).u64(fresh_change());
+    /// Appends a change_info4. It is not atomic, because other nodes may change the folder at any time.
+    /// A client then has to drop its cache whatever the former value was, so the node does not read that.
+    pub(super) fn tell_change(&mut self, has_changed: bool) {
+        let before = fresh_change();
+        self.out.flag(false).u64(before).u64(if has_changed { fresh_change() } else { before });
     }
 
     pub(super) async fn create(
@@ -47,14 +44,14 @@ impl Compound {
         attributes: &Fattr,
     ) -> Result<()> {
         let (folder, name) = (self.folder(caller).await.map_err(not_folder)?, name_of(name)?);
-        let ((_, new), before) = (to_set(&folder.share, attributes).await?, change_of(caller, &folder).await?);
+        let (_, new) = to_set(&folder.share, attributes).await?;
         let entry = NewEntry { kind, target };
         entry.check()?;
         let initial_mode = initial_mode(caller, &folder, entry.file_type(), new.mode, attributes).await?;
         let made = entries::make(caller, &folder, name, entry, initial_mode).await?;
         made.set(caller, NewAttributes { mode: entry.later_mode(initial_mode), ..new }).await?;
         set_acl(caller, &made, attributes).await?;
-        self.tell_change(before);
+        self.tell_change(true);
         self.out.bitmap(attributes.mask & !SIZE);
         self.enter(made).map(|()| self.note_changed())
     }
@@ -70,9 +67,8 @@ impl Compound {
 
     pub(super) async fn remove(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         let folder = self.folder(caller).await.map_err(not_folder)?;
-        let before = change_of(caller, &folder).await?;
         entries::remove(caller, &folder, &name_of(name)?, None).await?;
-        self.tell_change(before);
+        self.tell_change(true);
         Ok(())
     }
 
@@ -97,10 +93,9 @@ impl Compound {
 
     pub(super) async fn link(&mut self, caller: &mut Caller<'_>, name: &[u8]) -> Result<()> {
         let (file, folder) = self.saved_and_folder(caller).await?;
-        let before = change_of(caller, &folder).await?;
         entries::link(caller, &file, &folder, name_of(name)?).await?;
         self.note_changed();
-        self.tell_change(before);
+        self.tell_change(true);
         Ok(())
     }
 
@@ -109,12 +104,10 @@ impl Compound {
         Status::NOTDIR.when(from.file_type() != to.file_type())?;
         let old = name_of(old)?;
         let new = name_of(new)?;
-        let of_source = change_of(caller, &from).await?;
-        let of_target = if to.id() == from.id() { of_source } else { change_of(caller, &to).await? };
         let has_changed = entries::rename(caller, &from, &old, &to, &new).await?;
-        for before in [of_source, of_target] {
-            self.out.flag(false).u64(before).u64(if has_changed { fresh_change() } else { before });
-        }
+        // One is for the source folder, and one for the target.
+        self.tell_change(has_changed);
+        self.tell_change(has_changed);
         Ok(())
     }
 }

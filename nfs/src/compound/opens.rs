@@ -8,9 +8,9 @@ use lease::{ByteRange, Rejection};
 
 use super::Compound;
 use super::data::{set_acl, to_set};
-use super::names::{change_of, initial_mode};
+use super::names::initial_mode;
 use super::places::Export;
-use crate::attributes::{SIZE, fresh_change};
+use crate::attributes::SIZE;
 use crate::client::Client;
 use crate::decode::{self, Creation};
 use crate::entries::{name_of, regular, was_made_before};
@@ -83,7 +83,7 @@ impl Compound {
             state.open_again()
         };
         self.tell_state(id)?;
-        self.tell_opened(asked, (None, 0))
+        self.tell_opened(asked, (false, 0))
     }
 
     /// False if the file is gone since it was found. Its name may have another file by now, so NOENT would be wrong, and Linux would cache that.
@@ -97,7 +97,7 @@ impl Compound {
         Status::GRACE.when(!client.has_completed_reclaim.load(std::sync::atomic::Ordering::Relaxed))?;
         // The client must learn of an open that the table has granted.
         self.check_length(REPLY_BYTES)?;
-        let (mut before, mut created) = (None, None);
+        let mut created = None;
         let mut inode = if let Some(name) = &asked.name {
             let (folder, name) = (self.folder(caller).await?, name_of(name)?);
             let is_made_before = was_made_before(caller).await?;
@@ -111,7 +111,6 @@ impl Compound {
                 // Linux would cache NOENT, and then no longer find `.snapshot`.
                 (_, None) => return Err(folder.snapshot_list(caller, &name).await?.map_or(Status::NOENT, |_| Status::ISDIR)),
                 (found, Some(how)) => {
-                    before = Some(change_of(caller, &folder).await?);
                     let initial_mode = initial_mode(caller, &folder, FileType::File, new.mode, &how.attributes).await?;
                     let made = Box::pin(self.make(caller, (&folder, &name, found), (asked, how), initial_mode)).await?;
                     created = Some((made.1, made.2));
@@ -123,6 +122,7 @@ impl Compound {
             self.regular(caller).await?
         };
         let is_new = created.as_ref().is_some_and(|(_, is_new)| *is_new);
+        let may_have_made = created.is_some();
         let part = match created {
             Some((part, _)) => part,
             None => match self.further_part(caller, &inode, &asked.owner, wanted).await {
@@ -144,7 +144,7 @@ impl Compound {
             return close_all(caller, part.into_iter().collect()).await.and(Err(status));
         }
         let set = if is_new { u128::MAX } else { size.map_or(0, |_| SIZE) };
-        self.finish_open(asked, (inode, part), (before, set)).map(|()| true)
+        self.finish_open(asked, (inode, part), (may_have_made, set)).map(|()| true)
     }
 
     /// Makes a file and opens it. Returns the file, its open unless the owner has one, and true if this request has made the file.
@@ -185,7 +185,7 @@ impl Compound {
         &mut self,
         asked: &decode::Open,
         (inode, part): (Inode, Option<Part>),
-        changes: (Option<u64>, u128),
+        changes: (bool, u128),
     ) -> Result<()> {
         let client = self.client()?;
         let id = match part {
@@ -200,10 +200,14 @@ impl Compound {
         self.tell_opened(asked, changes)
     }
 
-    /// Appends the results behind the stateid. `before` is the folder's former change attribute. `set` limits the attributes that count as set.
-    pub(super) fn tell_opened(&mut self, asked: &decode::Open, (before, set): (Option<u64>, u128)) -> Result<()> {
+    /// Appends the results behind the stateid. `set` limits the attributes that count as set.
+    pub(super) fn tell_opened(&mut self, asked: &decode::Open, (has_changed_folder, set): (bool, u128)) -> Result<()> {
         let flags = POSIX_LOCKS | if self.calls_back_for_locks() { MAY_NOTIFY_LOCK } else { 0 };
-        self.out.flag(false).u64(before.unwrap_or(0)).u64(before.map_or(0, |_| fresh_change()));
+        if has_changed_folder {
+            self.tell_change(true);
+        } else {
+            self.out.flag(false).u64(0).u64(0);
+        }
         self.out.u32(flags).bitmap(asked.create.as_ref().map_or(0, |how| how.attributes.mask & set));
         self.tell_delegation(asked)
     }

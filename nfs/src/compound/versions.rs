@@ -96,6 +96,6 @@ impl Compound {
         file.require(caller, AccessMask::READ_DATA | AccessMask::EXECUTE).await.map_err(stale)?;
         self.enter(file)?;
         self.tell_state(StateId::of_version())?;
-        self.tell_opened(asked, (None, 0))
+        self.tell_opened(asked, (false, 0))
     }
 }

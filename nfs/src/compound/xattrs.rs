@@ -3,7 +3,6 @@
 use files::{Caller, Error, FileError};
 
 use super::Compound;
-use super::names::change_of;
 use crate::decode::OnXattr;
 use crate::entries::stale;
 use crate::status::{Result, Status};
@@ -41,12 +40,11 @@ impl Compound {
                 rest[..count].iter().fold(&mut self.out, |out, name| out.bytes(name)).flag(count == rest.len());
             }
             OnXattr::Set { name, value, must_exist } => {
-                let before = change_of(caller, &inode).await?;
                 let set = inode.set_xattr(caller, (name.to_vec(), value.map(|value| value.to_vec())), must_exist).await;
                 let refusal =
                     |error| REFUSALS.into_iter().find(|(known, _)| Error::File(*known) == error).map(|(_, status)| status);
                 set.map_err(|error| refusal(error).unwrap_or_else(|| error.into()))?;
-                self.tell_change(before);
+                self.tell_change(true);
             }
         }
         Ok(())
