@@ -29,6 +29,12 @@ def check_entries_of_nfs_3() -> None:
     def chmod_new(name: str) -> None:
         client.on(client.create(top, f"{name}.mode"), SETATTR, settings(0o640), words(0))
 
+    def finish_exclusive(name: str) -> None:
+        """Linux sets the mode and the present times after each exclusive creation."""
+        before = time.time()
+        client.on(client.create(top, f"{name}.now"), SETATTR, words(1, 0o640, 0, 0, 0, 1, 1), words(0))
+        assert (host / f"{name}.now").stat().st_mtime > before - 1
+
     def read(name: str) -> None:
         equal(client.read(files[name]), b"new")
 
@@ -40,7 +46,7 @@ def check_entries_of_nfs_3() -> None:
 
     def each_request_takes_few_entries() -> None:
         """On a busy machine more entries come by the clock, so the best round counts."""
-        limits = {create: 2, chmod_new: 3, read: 0, rename: 1, remove: 1}
+        limits = {create: 2, chmod_new: 3, finish_exclusive: 3, read: 0, rename: 1, remove: 1}
         least: dict[Callable[[str], None], float] = dict.fromkeys(limits, float("inf"))
         deadline = time.monotonic() + PATIENCE
         while over := {work.__name__: least[work] for work, most in limits.items() if least[work] > most + BACKGROUND}:

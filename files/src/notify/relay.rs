@@ -87,6 +87,8 @@ struct Reader {
     access: Access,
     watches: Arc<Watches>,
     /// None for a server that knows no other nodes, and so has to poll.
+    signals: Option<(Arc<Signals>, VolumeId)>,
+    /// None while no client watches.
     bell: Option<Arc<Bell>>,
     follower: Option<DropOnThreads<Follower>>,
     last_read: Instant,
@@ -105,7 +107,11 @@ impl Reader {
             let has_rung = self.bell.as_ref().is_none_or(|bell| bell.take());
             if self.watches.is_empty() {
                 self.follower = None;
+                self.bell = None;
             } else if is_due || has_rung || self.follower.is_none() {
+                if self.bell.is_none() {
+                    self.bell = self.signals.as_ref().map(|(signals, volume)| signals.bell(*volume));
+                }
                 let has_read = self.read().await;
                 self.last_read = Instant::now();
                 self.again = (has_rung || !has_read).then(|| self.last_read + READ_AGAIN_AFTER);
@@ -158,10 +164,18 @@ impl Changes {
         let access = Access { journal: Arc::new(DropOnThreads::new(journal, threads)), threads: threads.clone() };
         let ((queue, messages), (newcomers, arrivals)) = (mpsc::channel(QUEUE_MAX), mpsc::channel(QUEUE_MAX));
         let (watches, lost) = (Arc::<Watches>::default(), Arc::<AtomicBool>::default());
-        let bell = signals.as_ref().map(|(signals, volume)| signals.bell(*volume));
-        let signal = move || signals.iter().for_each(|(signals, volume)| signals.note_write(*volume));
+        let of_writer = signals.clone();
+        let signal = move || of_writer.iter().for_each(|(signals, volume)| signals.note_write(*volume));
         tokio::spawn(write(access.clone(), messages, Arc::clone(&lost), signal));
-        let reader = Reader { access, watches: Arc::clone(&watches), bell, follower: None, last_read: Instant::now(), again: None };
+        let reader = Reader {
+            access,
+            watches: Arc::clone(&watches),
+            signals,
+            bell: None,
+            follower: None,
+            last_read: Instant::now(),
+            again: None,
+        };
         tokio::spawn(reader.run(arrivals));
         Changes { watches, relay: Some(Relay { queue, lost, newcomers }) }
     }

@@ -24,6 +24,9 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 const MEMBERS_EVERY: Duration = Duration::from_secs(1);
 /// How often a node reads the journals while it cannot reach a member.
 const POLL_UNREACHABLE: Duration = Duration::from_millis(500);
+/// How long at most a node still asks for signals after its last bell. It needs new connections to
+/// begin again.
+const FOLLOWED_UNWATCHED_FOR: Duration = Duration::from_secs(10);
 
 /// The signals of one node.
 #[derive(Debug)]
@@ -32,6 +35,7 @@ pub(crate) struct Signals {
     run: u64,
     written: watch::Sender<Written>,
     bells: Mutex<BTreeMap<VolumeId, Vec<Weak<Bell>>>>,
+    new_bell: Notify,
 }
 
 /// This node's writes to its journals.
@@ -71,7 +75,7 @@ impl Bell {
 
 impl Default for Signals {
     fn default() -> Signals {
-        Signals { run: rand::random(), written: watch::Sender::default(), bells: Mutex::default() }
+        Signals { run: rand::random(), written: watch::Sender::default(), bells: Mutex::default(), new_bell: Notify::new() }
     }
 }
 
@@ -82,6 +86,7 @@ impl Signals {
         let of_volume = bells.entry(volume).or_default();
         of_volume.retain(|bell| bell.strong_count() > 0);
         of_volume.push(Arc::downgrade(&bell));
+        self.new_bell.notify_one();
         bell
     }
 
@@ -105,7 +110,25 @@ impl Signals {
     }
 
     /// Rings the bells for the signals of all other members. It runs until it is dropped.
+    ///
+    /// A node without a bell asks for no signals, because each costs a call between two nodes.
     pub(crate) async fn follow(&self, near: &NearTable, others: &Admin) {
+        loop {
+            self.new_bell.notified().await;
+            tokio::select! {
+                () = self.follow_members(near, others) => {}
+                () = self.until_without_bells() => {}
+            }
+        }
+    }
+
+    async fn until_without_bells(&self) {
+        while self.bells.lock().values().flatten().any(|bell| bell.strong_count() > 0) {
+            sleep(FOLLOWED_UNWATCHED_FOR).await;
+        }
+    }
+
+    async fn follow_members(&self, near: &NearTable, others: &Admin) {
         loop {
             let members = near.other_members().await.unwrap_or_default();
             let changed = async {

@@ -58,8 +58,7 @@ impl Volume {
         }
         let turn = self.in_process_locks().wait(key.file, if cluster.is_some() { REMOTE_WAIT_MAX } else { WAIT_MAX });
         let frequent = !matches!(guarded, Guarded::Streams);
-        let table =
-            cluster.map(|cluster| cluster.lock(key, frequent)).transpose()?;
+        let table = cluster.map(|cluster| cluster.lock(key, frequent)).transpose()?;
         Ok(Exclusive { host: cluster.is_none().then(|| exclusive(file)), table, turn })
     }
 

@@ -43,7 +43,8 @@ pub(super) fn is_known_to_linux(option: &str) -> bool {
         Some(("fsid", id)) => {
             let is_uuid = id.chars().filter(char::is_ascii_hexdigit).count() == 32;
             // strtoul(3) takes the base from the prefix.
-            let (digits, base) = id.strip_prefix("0x").map_or((id, if id.starts_with('0') { 8 } else { 10 }), |digits| (digits, 16));
+            let (digits, base) =
+                id.strip_prefix("0x").map_or((id, if id.starts_with('0') { 8 } else { 10 }), |digits| (digits, 16));
             id == "root" || is_uuid || i64::from_str_radix(digits, base).is_ok()
         }
         Some(("sec", flavors)) => has_only(flavors, &["sys", "unix", "krb5", "krb5i", "krb5p", "none", "null"]),
