@@ -73,8 +73,8 @@ impl Config {
         }
     }
 
-    /// The leader skips the heartbeat of a follower that has answered so recent a message. An idle
-    /// follower thus gets every second one. A heartbeat must never be later than the election timeout.
+    /// The leader skips a heartbeat if the follower has answered a message sent within this time.
+    /// An idle follower thus gets half of them. None may be later than the election timeout.
     pub(crate) fn heartbeat_skipped_within(&self) -> Duration {
         let spare = self.election_timeout_min.saturating_sub(self.heartbeat + Duration::from_millis(1));
         (self.heartbeat * 6 / 5).min(spare)

@@ -1,7 +1,7 @@
 //! The replicated state machine: the only owner of [`lease::State`].
 //!
 //! openraft's worker drives it, entry after entry; everything else that needs the state runs between two batches of entries, through
-//! [`MachineHandle`]. `apply` does no IO and never waits for a reader.
+//! [`MachineHandle`]. `apply` does no IO, and takes turns with the readers through a lock.
 
 mod apply;
 mod archive;

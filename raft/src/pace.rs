@@ -19,12 +19,13 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::machine::Raft;
+use crate::store::SyncGauge;
 use crate::types::{NodeId, TypeConfig};
 
 /// The longest time for which the leader keeps an entry or a commit from a follower that no commit needs.
 const SPARE_PAUSE: Duration = Duration::from_millis(50);
 /// The longest time for which it keeps the news of a commit from a voter that it counts on. It checks
-/// as often whether it needs a spare voter, so a commit is late by this much if a voter fails.
+/// as often whether it needs a spare voter, so a voter that fails delays a commit by this and [`QUICK`].
 const VOTER_PAUSE: Duration = Duration::from_millis(8);
 /// The leader does not count on a voter that takes longer to store entries.
 const QUICK: Duration = Duration::from_millis(4);
@@ -42,6 +43,8 @@ struct Known {
     voters: Vec<NodeId>,
     /// How many of them a commit needs.
     needed: usize,
+    /// A commit needs one more of them while the leader's own disk is slow.
+    own_disk: Option<Arc<SyncGauge>>,
     /// The follower that has last forwarded a request of each server.
     attached: BTreeMap<ServerId, NodeId>,
 }
@@ -66,7 +69,9 @@ impl Known {
     /// True if a commit needs no answer of this follower.
     fn is_spare(&self, node: NodeId) -> bool {
         let Some(rank) = self.voters.iter().position(|voter| *voter == node) else { return self.followers.contains_key(&node) };
-        self.voters[..rank].iter().filter(|voter| self.followers[voter].is_quick()).count() >= self.needed
+        let quick_ahead = self.voters[..rank].iter().filter(|voter| self.followers[voter].is_quick()).count();
+        let is_leader_slow = self.own_disk.as_ref().and_then(|disk| disk.outstanding()).is_some_and(|sync| sync >= QUICK);
+        quick_ahead >= self.needed + usize::from(is_leader_slow)
     }
 
     fn hurry(&self, node: NodeId) {
@@ -75,6 +80,10 @@ impl Known {
 }
 
 impl Pace {
+    pub(crate) fn watch_own_disk(&self, gauge: Arc<SyncGauge>) {
+        self.0.lock().own_disk = Some(gauge);
+    }
+
     /// Follows the membership until consensus ends.
     pub(crate) async fn follow(self, own: NodeId, raft: Raft) {
         let mut metrics = raft.server_metrics();

@@ -88,7 +88,7 @@ struct Reader {
     watches: Arc<Watches>,
     /// None for a server that knows no other nodes, and so has to poll.
     signals: Option<(Arc<Signals>, VolumeId)>,
-    /// None while no client watches.
+    /// The reader takes one for the first watch, and drops it at the first signal after the last.
     bell: Option<Arc<Bell>>,
     follower: Option<DropOnThreads<Follower>>,
     last_read: Instant,
@@ -164,8 +164,8 @@ impl Changes {
         let access = Access { journal: Arc::new(DropOnThreads::new(journal, threads)), threads: threads.clone() };
         let ((queue, messages), (newcomers, arrivals)) = (mpsc::channel(QUEUE_MAX), mpsc::channel(QUEUE_MAX));
         let (watches, lost) = (Arc::<Watches>::default(), Arc::<AtomicBool>::default());
-        let of_writer = signals.clone();
-        let signal = move || of_writer.iter().for_each(|(signals, volume)| signals.note_write(*volume));
+        let writer_signals = signals.clone();
+        let signal = move || writer_signals.iter().for_each(|(signals, volume)| signals.note_write(*volume));
         tokio::spawn(write(access.clone(), messages, Arc::clone(&lost), signal));
         let reader = Reader {
             access,

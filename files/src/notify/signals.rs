@@ -24,8 +24,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 const MEMBERS_EVERY: Duration = Duration::from_secs(1);
 /// How often a node reads the journals while it cannot reach a member.
 const POLL_UNREACHABLE: Duration = Duration::from_millis(500);
-/// How long at most a node still asks for signals after its last bell. It needs new connections to
-/// begin again.
+/// How long at most a node still asks for signals after its readers have dropped their bells. It
+/// needs new connections to begin again.
 const FOLLOWED_UNWATCHED_FOR: Duration = Duration::from_secs(10);
 
 /// The signals of one node.

@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::Xxh3;
 use super::Open;
 use super::operate::{BoxedChange, ChangePlan};
 use crate::caller::Caller;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::extended;
 use crate::once::{refuse_repeat, settlement_of};
 use crate::posix::value_of_special;
@@ -58,14 +58,15 @@ impl Open {
         let alteration = NameChange::Alter(Alteration { aspect, value, is_uncertain: false });
         let intent = Intent::new(self.key.clone(), self.handle.table_path(), self.handle.parent(), alteration);
         let _underway = caller.service.changes.token();
-        let lock = match self.share.volume.lock_for_permissions(self.key.file) {
-            Some(lock) if aspect == Aspect::Permissions => caller.service.reserve_lock(lock).await,
-            _ => None,
-        };
+        let mut reserving = None;
+        if aspect == Aspect::Permissions
+            && let Some(lock) = self.share.volume.lock_for_permissions(self.key.file)
+        {
+            reserving = Some(caller.service.reserve_lock(lock).await);
+        }
         let (_, mut standing) = caller.intend(intent.with_key(Some(key))).await?;
-        if let Some(reserving) = lock {
-            // The task fails only if the node stops, and the change then fails too.
-            caller.wait_for_storage(reserving).await.ok();
+        if let Some(reserving) = reserving {
+            caller.wait_for_storage(reserving).await.map_err(|_| Error::Unavailable)?;
         }
         standing.note_begun();
         let plan = ChangePlan { operation, cost: Cost::Long, write_through: false };

@@ -129,22 +129,22 @@ impl Inode {
         if new.owners() == OwnerChange::default() {
             return open.set_times_once(caller, new.times()).await;
         }
-        // Linux sends the mode and the present time after each exclusive creation of NFS 3. A second
-        // "now" undoes no rival's change, so it shares the entry and the sync of the owners.
+        // Linux sends the mode and the present time after each exclusive creation of NFS 3. Setting
+        // the present time twice is harmless, so it needs no intent and no sync of its own.
         let is_now = |time| time == Some(NewTime::Now);
-        let touches = is_now(new.accessed) && is_now(new.written);
+        let sets_times_to_now = is_now(new.accessed) && is_now(new.written);
         let share = Arc::clone(&self.share);
         let token = Arc::clone(&caller.token);
         let set = move |handle: &Handle| {
             share.change_owners(&token, handle, new.owners())?;
-            if touches {
+            if sets_times_to_now {
                 handle.set_times(new.times())?;
                 handle.keep_written(false);
             }
             Ok(())
         };
         open.change_permissions(caller, set).await?;
-        if touches { open.report_new_times(caller).await } else { open.set_times_once(caller, new.times()).await }
+        if sets_times_to_now { open.report_new_times(caller).await } else { open.set_times_once(caller, new.times()).await }
     }
 
     fn check_setting(&self, token: &Token, new: NewAttributes) -> Result<()> {

@@ -9,12 +9,14 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, ready};
 use lease::{Access, Break, Caching, ClientGuid, Command, FileKey, LeaseKey, LeaseRequest, OpenId, Rejection, SessionId, Share};
 use parking_lot::Mutex;
 use tenure_sdk::CallError;
-use tokio::task::JoinHandle;
 
 use super::Service;
 use crate::terms::AccessMask;
@@ -90,20 +92,23 @@ impl Service {
     }
 
     /// Asks for a lock that a thread is about to take, so that it shares a log entry with the caller's
-    /// next request. The task ends when the node keeps the lock. None if the node has no lease to gain.
-    pub(crate) async fn reserve_lock(self: &Arc<Self>, file: FileKey) -> Option<JoinHandle<()>> {
-        let key = self.begin_lease(&file)?;
+    /// next request. The result ends when the node keeps the lock. It ends at once if the node has
+    /// the lock already, or another node has wanted it lately.
+    pub(crate) async fn reserve_lock(self: &Arc<Self>, file: FileKey) -> BoxFuture<'static, Result<(), CallError>> {
+        let Some(key) = self.begin_lease(&file) else { return ready(Ok(())).boxed() };
         let service = Arc::clone(self);
         let mut reserving = Box::pin(async move {
-            // After an error the thread asks again, and reports its own.
-            if let Ok(lock) = service.lock_under(file, Some(key)).await
-                && let Some(unkept) = service.keep_lock(lock)
-            {
+            let lock = service.lock_under(file, Some(key)).await?;
+            if let Some(unkept) = service.keep_lock(lock) {
                 service.unlock(unkept).await;
             }
+            Ok(())
         });
         // The first poll queues the request. A new task might do that only after the caller's has left.
-        futures::poll!(&mut reserving).is_pending().then(|| tokio::spawn(reserving))
+        match futures::poll!(&mut reserving) {
+            Poll::Ready(reserved) => ready(reserved).boxed(),
+            Poll::Pending => tokio::spawn(reserving).map(|ended| ended.unwrap_or(Err(CallError::Fenced))).boxed(),
+        }
     }
 
     async fn lock_under(&self, file: FileKey, key: Option<LeaseKey>) -> Result<Lock, CallError> {

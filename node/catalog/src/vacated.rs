@@ -7,7 +7,7 @@
 
 use super::{Draft, Kind, Record, key};
 
-/// The folders that the catalog remembers.
+/// How many former shares the catalog remembers.
 const VACATED_MAX: usize = 2048;
 
 impl Draft {

@@ -45,7 +45,8 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
     let opened = Machine::open(machine_config(&config), checkpoint, snapshots.clone(), logged).await?;
     let Opened { machine, keeper, refills, waiters, progress } = opened;
     let pace = machine.pace.clone();
-    let (machine, of_readers) = SharedMachine::new(machine.observed(host.observer));
+    pace.watch_own_disk(log.gauge());
+    let (machine, weak_machine) = SharedMachine::new(machine.observed(host.observer));
     let mut links = Links::new(
         config.node,
         Arc::clone(&transport),
@@ -64,7 +65,7 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
     let stop = CancellationToken::new();
     let heard = Heard::new();
     let tasks = TaskTracker::new();
-    let machine = MachineHandle::new(raft.clone(), of_readers, waiters, progress);
+    let machine = MachineHandle::new(raft.clone(), weak_machine, waiters, progress);
     tasks.spawn(keeper.run(machine.clone(), stop.clone()));
     tasks.spawn(stop.clone().run_until_cancelled_owned(machine.clone().refill(refills)));
     let (leadership, watching) = watch_leadership(raft.server_metrics(), heard.clone(), silence_max(&config), stop.clone());

@@ -47,9 +47,14 @@ impl MachineHandle {
     where
         T: Send + 'static,
     {
-        let machine = self.machine.upgrade().ok_or(Unavailable::Stopping)?;
-        let mut machine = machine.lock().await;
-        Ok(f(&mut machine))
+        tokio::task::coop::consume_budget().await;
+        let shared = self.machine.upgrade().ok_or(Unavailable::Stopping)?;
+        if let Ok(mut machine) = shared.try_lock() {
+            return Ok(f(&mut machine));
+        }
+        // The lock passes to its first waiter. A caller that stopped polling there would block the node.
+        let in_turn = tokio::spawn(async move { f(&mut *shared.lock().await) });
+        in_turn.await.map_err(|_| Unavailable::Stopping)
     }
 
     /// Tells servers whose mailboxes have overflowed what they are owed, for as long as this is polled.

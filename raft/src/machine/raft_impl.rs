@@ -25,8 +25,8 @@ impl SharedMachine {
     /// The second value lets readers reach the machine for as long as openraft runs.
     pub(crate) fn new(machine: Machine) -> (SharedMachine, Weak<Mutex<Machine>>) {
         let machine = Arc::new(Mutex::new(machine));
-        let of_readers = Arc::downgrade(&machine);
-        (SharedMachine(machine), of_readers)
+        let weak_machine = Arc::downgrade(&machine);
+        (SharedMachine(machine), weak_machine)
     }
 }
 

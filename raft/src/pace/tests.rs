@@ -103,6 +103,16 @@ async fn the_leader_does_not_count_on_a_slow_voter_nor_during_a_change_of_voters
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_leader_needs_a_spare_voter_while_its_own_disk_is_slow() {
+    let pace = pace(false);
+    let disk = Arc::new(SyncGauge::default());
+    pace.watch_own_disk(Arc::clone(&disk));
+    let (_second, mut third) = (Line::to(&pace, 2).await, Line::to(&pace, 3).await);
+    disk.begin();
+    assert_eq!([third.entry().await, third.entry().await], [VOTER_PAUSE, ZERO]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_commit_travels_with_the_next_entry_unless_a_server_waits_for_it() {
     let pace = pace(false);
     let (mut second, mut learner) = (Line::to(&pace, 2).await, Line::to(&pace, 4).await);

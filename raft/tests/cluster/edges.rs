@@ -1,5 +1,7 @@
 //! What a node refuses, and what it says when it cannot answer.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures::StreamExt;
 use lease::Command;
@@ -161,4 +163,21 @@ async fn renewals_wait_for_each_other_only_in_an_idle_cluster() {
         let (one, other) = tokio::join!(renew_after(&first, quiet_millis), renew_after(&second, quiet_millis + 5));
         assert_eq!(one == other, share_an_entry);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_that_is_no_longer_polled_does_not_block_the_table() {
+    use futures::FutureExt as _;
+    use raft::coordinator::Consistency::Stale;
+
+    let cluster = TestCluster::in_memory(1).await;
+    let node = cluster.node(cluster.leader().await);
+    let same_node = node.clone();
+    let mut waiting = Box::pin(async move { same_node.read(Stale, |_| ()).await });
+    let begin_to_wait = move |_: &lease::State| {
+        assert!(waiting.as_mut().now_or_never().is_none());
+        waiting
+    };
+    let _abandoned = node.read(Stale, begin_to_wait).await.unwrap();
+    tokio::time::timeout(Duration::from_secs(10), node.read(Stale, |_| ())).await.expect("the table is free").unwrap();
 }

@@ -44,7 +44,10 @@ impl FormerExport {
             let above = Path::new(path).ancestors().skip(1).filter_map(|above| by_path.get(above));
             for outer in above.filter(|outer| self.folder.as_ref().is_none_or(|folder| folder.starts_with(&outer.folder))) {
                 if let Some(FormerRule { name, .. }) = self.rules.iter().find(|rule| rule.would_gain_by(&outer.rules, own)) {
-                    return Some((outer, format!("it could give {name} more than before in {path}, so correct that export first")));
+                    return Some((
+                        outer,
+                        format!("it could give {name} more than before in {path}, so first correct the export of that path"),
+                    ));
                 }
             }
         }

@@ -126,6 +126,8 @@ fn the_import_stops_reading_a_file_where_linux_does() {
         assert_eq!(lists(&plan, "nfs"), ["10.0.0.1/32(secure)", "10.0.0.2/32(secure)"], "{word}");
         assert!(plan.notes_for_people().contains("line 2 of exports"), "{word}");
     }
+    // Linux takes the word after a broken continuation for a path.
+    assert_eq!(around("\\ \n10.0.0.3(rx)").shares.len(), 3);
     for options in ["", "rw,", "refer=/x@h", "sec=none", "fsid=0x10", "fsid=01234567-89ab-cdef-0123-456789abcdef", "anonuid=-1"] {
         assert_eq!(around(&format!("10.0.0.3({options})")).shares.len(), 3, "{options}");
     }

@@ -135,7 +135,8 @@ impl FenceNode {
             let (members, begun) = (self.other_members().await, Instant::now());
             let is_slow = has_slow_call(&shares);
             let is_well = !is_slow && silent.is_empty() && peers.has_daemon();
-            if peers.listed_at.is_none_or(|at| at.elapsed() >= if is_well { LIST_EVERY_WHILE_WELL } else { LIST_EVERY }) {
+            let list_every = if is_well { LIST_EVERY_WHILE_WELL } else { LIST_EVERY };
+            if peers.listed_at.is_none_or(|at| at.elapsed() >= list_every) {
                 peers.refresh(&members).await;
             }
             silent = peers.silent(is_slow || !silent.is_empty()).await;

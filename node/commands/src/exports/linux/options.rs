@@ -134,7 +134,7 @@ pub(super) fn notes_on_lost_options(entry: &Entry) -> impl Iterator<Item = Strin
     entry.all_options().filter_map(|word| {
         let consequence = match word.split('=').next()? {
             "crossmnt" | "nohide" => "with NFS 3, an export below this one needs a mount of its own",
-            "mp" | "mountpoint" => "it takes two nodes to notice later that the mount is missing",
+            "mp" | "mountpoint" => "several nodes notice if the mount goes missing later, but a single one does not",
             "subtree_check" => "a file handle works wherever its file lies in the share",
             "no_acl" => "the ACLs of the host always bind",
             "insecure_locks" | "no_auth_nlm" => "a lock always needs a right to its file",

@@ -35,8 +35,8 @@ struct WholeLine {
     words: Vec<String>,
     word: String,
     is_in_quotes: bool,
-    /// The number of words after which Linux ends the line although it seems to go on, and why.
-    early_end: Option<(usize, &'static str)>,
+    /// Why Linux ends the line although it seems to go on.
+    early_end: Option<&'static str>,
 }
 
 impl WholeLine {
@@ -44,10 +44,6 @@ impl WholeLine {
         if !self.word.is_empty() {
             self.words.push(std::mem::take(&mut self.word));
         }
-    }
-
-    fn end_early(&mut self, why: &'static str) {
-        self.early_end.get_or_insert((self.words.len(), why));
     }
 
     /// Adds a line of the file. True if a backslash continues it.
@@ -65,7 +61,8 @@ impl WholeLine {
             }
         }
         if continued.is_some() && has_space_at_end {
-            self.end_early("a space follows the backslash, so Linux does not continue the line");
+            self.early_end = Some("a space follows the backslash, so Linux does not continue the line");
+            return false;
         }
         continued.is_some()
     }
@@ -107,18 +104,17 @@ fn lines_of(text: &str) -> Vec<WholeLine> {
         // exportfs puts the client of a long path on the next line.
         let is_indented_client = text.starts_with(char::is_whitespace) && !text.trim_start().starts_with(['/', '"']);
         let follows_path = lines.last().is_some_and(|line| line.words.len() == 1);
-        if !(is_continued || is_indented_client && follows_path) {
-            lines.push(WholeLine { number: index + 1, ..WholeLine::default() });
-        }
+        let mut joins = is_indented_client && follows_path;
         if let Some(line) = lines.last_mut()
+            && joins
             && !is_continued
-            && is_indented_client
-            && follows_path
-            && text.contains('(')
-            && !text.trim_start().starts_with('#')
-            && !is_printed_client(text)
+            && (line.early_end.is_some() || text.contains('(') && !text.trim_start().starts_with('#') && !is_printed_client(text))
         {
-            line.end_early("the path's line lacks a backslash, so Linux ignores the next one");
+            line.early_end.get_or_insert("the path's line lacks a backslash, so Linux ignores the next one");
+            joins = false;
+        }
+        if !is_continued && !joins {
+            lines.push(WholeLine { number: index + 1, ..WholeLine::default() });
         }
         let text = with_quoted_path(text, texts.get(index + 1).copied());
         is_continued = lines.last_mut().is_some_and(|line| line.add(&text));
@@ -174,14 +170,13 @@ pub(in crate::exports) fn read(text: &str, file: &str, plan: &mut Plan) -> Vec<L
         if line.is_in_quotes {
             fatal.get_or_insert((line.words.len() - 1, "a quote is not closed".to_owned()));
         }
-        let mut end = fatal.as_ref().map(|(index, _)| *index);
-        if let Some((index, why)) = line.early_end {
+        let end = fatal.as_ref().map(|(index, _)| *index);
+        if let Some(why) = line.early_end {
             plan.note_left_out(&place, format!("{why}: {ADVICE}"));
-            end = Some(end.map_or(index, |end| end.min(index)));
         }
         let mut entries = entries_in(line.words.get(1..end.unwrap_or(line.words.len())).unwrap_or_default());
         // A line without a client is for all machines. That must not follow from a slip.
-        if entries.is_empty() && end.is_none() {
+        if entries.is_empty() && end.is_none() && line.early_end.is_none() {
             entries = entries_in(&[&line.words[1..], &["*".to_owned()]].concat());
         }
         if !path.starts_with('/') {
