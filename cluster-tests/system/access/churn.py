@@ -8,7 +8,8 @@ from pathlib import Path
 
 from harness.cluster import EXPORTED, UIDS, Cluster, put
 from harness.options import OPTIONS
-from harness.raw_nfs import opaque
+from harness.raw import Refused
+from harness.raw_nfs import Reader, opaque
 from harness.raw_nfs3 import REMOVE, RENAME, Lock, Nfs3
 
 MEMORY_BYTES = 256 << 20
@@ -17,12 +18,29 @@ WORKERS = 8
 RENAMES = 200
 # A node forgets a vanished client after five minutes, so a shorter run cannot level off.
 LEVELS_OFF_WITHIN = 1200
-SAMPLES = 12
+PERIODS = 12
+# While the table is at its budget, a change waits until older records expire.
+LONGEST_WAIT = 330
+
+
+class PatientClient(Nfs3):
+    """Waits for a full table as a hard mount does."""
+
+    def on(self, file: bytes, procedure: int, *arguments: bytes) -> Reader:
+        self.socket.settimeout(LONGEST_WAIT)
+        deadline = time.monotonic() + LONGEST_WAIT
+        while True:
+            try:
+                return super().on(file, procedure, *arguments)
+            except Refused as refusal:
+                if str(refusal) != "DELAY" or time.monotonic() > deadline:
+                    raise
+            time.sleep(1)
 
 
 def visit(cluster: Cluster, number: int) -> None:
     """One new machine does its work, and is never seen again."""
-    client = Nfs3(UIDS["alice"], cluster.host(1 + number % 3), f"127.1.{number // 250 % 250}.{1 + number % 250}")
+    client = PatientClient(UIDS["alice"], cluster.host(1 + number % 3), f"127.1.{number // 250 % 250}.{1 + number % 250}")
     folder = client.handle("/".join(["data", *DEEP]))
     lock = Lock(client.create(folder, f"{number}-0"), host=f"host{number}")
     client.lock(lock)
@@ -38,6 +56,16 @@ def largest_node_mib(cluster: Cluster) -> int:
     return max(int(kib) for kib in re.findall(r"RssAnon:\s*(\d+)", statuses)) >> 10
 
 
+def peak_mib(cluster: Cluster, seconds: float) -> int:
+    """Watches the nodes for a period."""
+    peak, end = 0, time.monotonic() + seconds
+    while time.monotonic() < end:
+        time.sleep(1)
+        peak = max(peak, largest_node_mib(cluster))
+    assert cluster.metric(1, "table_bytes") <= 1.1 * cluster.metric(1, "table_budget_bytes")
+    return peak
+
+
 def check_memory_levels_off() -> None:
     def work() -> None:
         while time.monotonic() < end:
@@ -49,13 +77,9 @@ def check_memory_levels_off() -> None:
         put(cluster.open_share("data", EXPORTED, "nfs3=true").joinpath(*DEEP), None)
         numbers, end = itertools.count(), time.monotonic() + seconds
         workers = [threads.submit(work) for _ in range(WORKERS)]
-        sizes = []
-        for _ in range(SAMPLES):
-            time.sleep(seconds / SAMPLES)
-            sizes.append(largest_node_mib(cluster))
-            assert cluster.metric(1, "table_bytes") <= 1.1 * cluster.metric(1, "table_budget_bytes")
+        sizes = [peak_mib(cluster, seconds / PERIODS) for _ in range(PERIODS)]
         for worker in workers:
             worker.result()
         print(f"        {next(numbers)} clients; MiB of the largest node:", *sizes)
         if seconds >= LEVELS_OFF_WITHIN:
-            assert max(sizes[SAMPLES // 2 :]) <= 1.1 * max(sizes[: SAMPLES // 2]), sizes
+            assert max(sizes[PERIODS // 2 :]) <= 1.1 * max(sizes[: PERIODS // 2]), sizes

@@ -131,7 +131,7 @@ async fn a_forward_that_is_lost_is_repeated_until_it_arrives() {
     cluster.network.cut(follower, leader);
     let before = cluster.network.forwards();
     let mut waiting = cluster.node(follower).submit_watched(server.request(), Command::RenewServer);
-    let early = tokio::time::timeout(std::time::Duration::from_secs(3), waiting.parked()).await;
+    let early = tokio::time::timeout(Duration::from_secs(3), waiting.parked()).await;
     assert!(early.is_err(), "answered over a link that is cut");
     cluster.network.heal();
     assert!(waiting.answer().await.unwrap().answer.is_ok());
@@ -145,16 +145,16 @@ async fn a_node_that_is_cut_off_sends_a_server_elsewhere_soon() {
     let asked = tokio::time::Instant::now();
     let refused = node.attach(lease::ServerId::new(1), lease::Incarnation::new(1), 1_000_000).await;
     assert!(matches!(refused, Err(raft::AttachError::Behind { seen: 1_000_000, .. })), "{refused:?}");
-    assert!(asked.elapsed() < std::time::Duration::from_secs(2));
+    assert!(asked.elapsed() < Duration::from_secs(2));
 }
 
 #[tokio::test(start_paused = true)]
 async fn renewals_wait_for_each_other_only_in_an_idle_cluster() {
-    let cluster = TestCluster::in_memory_with(3, |config| config.scan_interval = std::time::Duration::from_secs(1)).await;
+    let cluster = TestCluster::in_memory_with(3, |config| config.scan_interval = Duration::from_secs(1)).await;
     let leader = cluster.node(cluster.leader().await);
     let (first, second) = (start_server(1, leader).await, start_server(2, leader).await);
     let renew_after = async |server: &raft::testing::TestServer, millis| {
-        tokio::time::sleep(std::time::Duration::from_millis(millis)).await;
+        tokio::time::sleep(Duration::from_millis(millis)).await;
         leader.submit(server.request(), Command::RenewServer).await.unwrap().index
     };
     // A new cluster raises its rule level, which is no idle time.

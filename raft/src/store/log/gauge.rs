@@ -70,7 +70,7 @@ impl SyncGauge {
         u64::try_from(self.base.elapsed().as_nanos()).unwrap_or(u64::MAX).max(1)
     }
 
-    pub(super) fn begin(&self) {
+    pub(crate) fn begin(&self) {
         self.began.store(self.now(), Ordering::Release);
     }
 
