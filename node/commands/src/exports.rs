@@ -73,7 +73,7 @@ fn mount_points() -> Result<BTreeSet<PathBuf>, Failure> {
 
 pub(crate) async fn import_linux(file: &Path, manage_gids: Option<bool>, how: &Changing) -> Result<(), Failure> {
     let mut plan = Plan::default();
-    let exports = linux::read(file, manage_gids, &mount_points()?, &mut plan)?;
+    let exports = linux::read(file, manage_gids, &mut plan)?;
     let addresses = look_up(&exports).await;
     let source = Source { file, example: "a right line is /srv/media 10.0.0.0/24(rw)" };
     add_shares(plan, exports, &addresses, &source, how).await

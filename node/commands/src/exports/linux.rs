@@ -4,7 +4,7 @@ mod options;
 pub(super) mod settings;
 pub(super) mod syntax;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use tenure_common::exit::Failure;
@@ -48,12 +48,7 @@ fn version_order(name: &str) -> Vec<u8> {
     key
 }
 
-pub(super) fn read(
-    file: &Path,
-    manage_gids: Option<bool>,
-    mount_points: &BTreeSet<PathBuf>,
-    plan: &mut Plan,
-) -> Result<Vec<Export>, Failure> {
+pub(super) fn read(file: &Path, manage_gids: Option<bool>, plan: &mut Plan) -> Result<Vec<Export>, Failure> {
     let mut files = if is_standard_input(file) { Vec::new() } else { files_beside(file, "exports")? };
     // A server may have all its exports in the folder.
     if files.is_empty() || file.exists() {
@@ -71,7 +66,12 @@ pub(super) fn read(
         lines.extend(syntax::read(&text, &file.to_string(), plan));
     }
     let settings = Settings::for_exports(file, manage_gids, plan)?;
-    Ok(exports_of(lines, &settings, mount_points))
+    Ok(exports_of(lines, &settings))
+}
+
+/// True for a path with `..`, which no share can have.
+fn goes_up(path: &str) -> bool {
+    path.split('/').any(|name| name == "..")
 }
 
 /// The lines that lead to one folder.
@@ -81,7 +81,7 @@ struct Merged {
     entries: Vec<Entry>,
 }
 
-pub(super) fn exports_of(lines: Vec<Line>, settings: &Settings, mount_points: &BTreeSet<PathBuf>) -> Vec<Export> {
+pub(super) fn exports_of(lines: Vec<Line>, settings: &Settings) -> Vec<Export> {
     let top = real_folder(&settings.root_folder);
     let mut by_folder: BTreeMap<PathBuf, Merged> = BTreeMap::new();
     for Line { path, entries } in lines {
@@ -101,7 +101,10 @@ pub(super) fn exports_of(lines: Vec<Line>, settings: &Settings, mount_points: &B
         // Linux exports the target of a link, and NFS 4 clients know it by its path below the root.
         let real_paths = [&top].into_iter().chain(root).filter_map(|above| folder.strip_prefix(above).ok()?.to_str());
         paths.extend(real_paths.map(tidy_path));
-        let clients = clients_of(&merged.entries, settings, |entry| check_mounted(entry, folder, &top, mount_points), &mut notes);
+        if paths.iter().any(|path| !goes_up(path)) {
+            paths.retain(|path| !goes_up(path));
+        }
+        let clients = clients_of(&merged.entries, settings, |entry| check_mounted(entry, folder, &top), &mut notes);
         let folder = if folder.starts_with(&top) { Ok(folder.clone()) } else { Err("a link leads out of rootdir".to_owned()) };
         exports.push(Export { paths, folder, clients, shows_mounts: merged.entries.iter().all(shows_mounts), notes });
     }

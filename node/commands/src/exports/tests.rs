@@ -16,12 +16,10 @@ pub(super) fn addresses() -> Addresses {
     [("web.example.net".to_owned(), BTreeSet::from([[10, 0, 0, 7].into()]))].into()
 }
 
-fn mount_points() -> BTreeSet<PathBuf> {
-    ["/", "/tank", "/tank/private"].map(PathBuf::from).into()
-}
-
+/// The plan on a machine that has mounts at `/tank` and `/tank/private`.
 pub(super) fn completed(mut plan: Plan, exports: Vec<Export>, existing: &[Record]) -> Plan {
-    plan.add(exports, &addresses(), &mount_points(), &Existing::of(existing.to_vec()));
+    let mount_points = ["/", "/tank", "/tank/private"].map(PathBuf::from).into();
+    plan.add(exports, &addresses(), &mount_points, &Existing::of(existing.to_vec()));
     plan.note_nested_shares();
     plan
 }
@@ -29,7 +27,7 @@ pub(super) fn completed(mut plan: Plan, exports: Vec<Export>, existing: &[Record
 fn plan_beside(text: &str, existing: &[Record]) -> Plan {
     let mut plan = Plan::default();
     let lines = syntax::read(text, "exports", &mut plan);
-    completed(plan, linux::exports_of(lines, &Settings::default(), &mount_points()), existing)
+    completed(plan, linux::exports_of(lines, &Settings::default()), existing)
 }
 
 /// A folder with these files, which everybody may pass.
@@ -50,7 +48,7 @@ pub(super) fn folder_with(files: &[(&str, &str)]) -> tempfile::TempDir {
 fn plan_with_settings(files: &[(&str, &str)], manage_gids: Option<bool>) -> Plan {
     let folder = folder_with(&[files, &[("exports", "/srv 10.0.0.7(rw,insecure)")]].concat());
     let mut plan = Plan::default();
-    let exports = linux::read(&folder.path().join("exports"), manage_gids, &mount_points(), &mut plan).unwrap();
+    let exports = linux::read(&folder.path().join("exports"), manage_gids, &mut plan).unwrap();
     completed(plan, exports, &[])
 }
 
@@ -119,7 +117,20 @@ fn no_machine_gets_more_than_linux_gives_it() {
 #[test]
 fn the_import_stops_reading_a_file_where_linux_does() {
     let around = |word: &str| plan(&format!("/a 10.0.0.1(rw)\n/b 10.0.0.2(rw) {word} 10.0.0.4(rw)\n/c 10.0.0.5(rw)"));
-    let options = ["rx", "RW", "rw,,sync", "rw;sync", "manage_gids", "anonuid=bob", "fsid=08", "fsid", "sec=sys:krb", "ro=1"];
+    let options = [
+        "rx",
+        "RW",
+        "rw,,sync",
+        "rw;sync",
+        "manage_gids",
+        "anonuid=bob",
+        "fsid=08",
+        "fsid",
+        "sec=sys:krb",
+        "ro=1",
+        "squash_uids=x",
+        &"sync,".repeat(120),
+    ];
     let clients = ["10.0.0.3(rw, sync)", "10.0.0.3(rw),", "10.0.0.3(rw", "10.0.0.3(ro)(rw)", "-maproot=root", "\"10.0.0.3"];
     for word in options.map(|options| format!("10.0.0.3({options})")).into_iter().chain(clients.map(str::to_owned)) {
         let plan = around(&word);
@@ -134,10 +145,22 @@ fn the_import_stops_reading_a_file_where_linux_does() {
 }
 
 #[test]
+fn options_at_the_end_of_a_line_open_it_to_nobody_unseen() {
+    let plan = plan("/a 10.0.0.1(ro) -rw");
+    assert_eq!(lists(&plan, "nfs"), ["10.0.0.1/32(ro,secure)"]);
+    assert!(plan.notes_for_people().contains("Linux gives all machines the options '-rw'"));
+}
+
+#[test]
+fn a_path_that_goes_up_is_served_under_its_real_path() {
+    assert_eq!(lists(&plan("/proc/sys/fs/../kernel *(rw)"), "nfs_path"), ["/proc/sys/kernel"]);
+}
+
+#[test]
 fn a_client_with_the_option_mountpoint_needs_that_mount() {
     let paths = |text: &str| lists(&plan(text), "nfs_path");
-    assert_eq!(paths("/tank/private *(mountpoint)\n/tank/a *(mp=/tank)"), ["/tank/a", "/tank/private"]);
-    assert_eq!(paths("/tank/a *(mp)\n/tank/b *(mp=/disk)"), [""; 0]);
+    assert_eq!(paths("/proc *(mountpoint)\n/a *(mp=/)"), ["/a", "/proc"]);
+    assert_eq!(paths("/proc/sys/fs *(mp)\n/b *(mp=/disk)\n/c *(mp=proc)"), [""; 0]);
     assert!(plan("/disk *(mp)").notes_for_people().contains("a mount at /disk"));
 }
 
@@ -335,6 +358,6 @@ fn long_lists_are_planned_without_comparing_each_line_with_all_others() {
 #[test]
 fn a_file_of_ganesha_is_sent_to_its_own_import() {
     let folder = folder_with(&[("exports", "# ours\nExport{\n Path = /srv;\n}\n")]);
-    let refusal = linux::read(&folder.path().join("exports"), None, &mount_points(), &mut Plan::default()).unwrap_err();
+    let refusal = linux::read(&folder.path().join("exports"), None, &mut Plan::default()).unwrap_err();
     assert!(refusal.to_string().contains("tenure import ganesha"), "{refusal}");
 }

@@ -28,12 +28,12 @@ fn beyond(own: &Rules, others: &Rules) -> Option<IpNet> {
     own.iter().map(|(network, _)| *network).find(|network| !without(vec![*network], &others).is_empty())
 }
 
-/// A network that may get more by the outer rules than by the inner ones.
+/// A network that both rules have, and that may get more by the outer ones.
 fn gaining(outer: &Rules, inner: &Rules) -> Option<IpNet> {
     let gains = |(network, rights): &&(IpNet, Rights)| {
         inner.iter().any(|(other, less)| overlap(network, other) && rights.may_allow_more_than(*less))
     };
-    beyond(outer, inner).or_else(|| outer.iter().find(gains).map(|(network, _)| *network))
+    outer.iter().find(gains).map(|(network, _)| *network)
 }
 
 impl Tree {
@@ -46,7 +46,8 @@ impl Tree {
         let rules_of = |export: &Export| rules(&export.clients, addresses, &mut Vec::new()).unwrap_or_default();
         let passing: BTreeMap<&Path, Rules> = self.passages.iter().map(|way| (Path::new(&way.paths[0]), rules_of(way))).collect();
         let all_rules: Vec<Rules> = self.exports.iter().map(rules_of).collect();
-        // NFS 3 does not use the tree, so its clients have been past the other exports before.
+        // NFS 3 does not use the tree, so its clients have been past the other exports before. But
+        // an inner export has refused their mounts, and has hidden its folder when they used NFS 4.
         let lacking_nfs_3: Vec<Rules> =
             all_rules.iter().map(|rules| rules.iter().filter(|(_, rights)| !rights.has_nfs_3).copied().collect()).collect();
         let indexes: BTreeMap<PathBuf, usize> =
@@ -60,7 +61,8 @@ impl Tree {
                 }
                 if let Some(&outer) = indexes.get(above)
                     && may_hide_files(&self.exports[inner], &self.exports[outer])
-                    && let Some(network) = gaining(&lacking_nfs_3[outer], &all_rules[inner])
+                    && let Some(network) =
+                        beyond(&all_rules[outer], &all_rules[inner]).or_else(|| gaining(&lacking_nfs_3[outer], &all_rules[inner]))
                 {
                     obstacles.push((
                         outer,

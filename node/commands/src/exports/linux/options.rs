@@ -1,6 +1,7 @@
 //! Turns the options of one client of an export into those of a share's network.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use files::{ExportOptions, NfsSecurity, UnknownOption};
@@ -8,7 +9,6 @@ use files::{ExportOptions, NfsSecurity, UnknownOption};
 use super::settings::Settings;
 use super::syntax::Entry;
 use crate::exports::clients::Rights;
-use crate::import::existing::real_folder;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Fault {
@@ -49,7 +49,8 @@ pub(super) fn is_known_to_linux(option: &str) -> bool {
         }
         Some(("sec", flavors)) => has_only(flavors, &["sys", "unix", "krb5", "krb5i", "krb5p", "none", "null"]),
         Some(("xprtsec", modes)) => has_only(modes, &["none", "tls", "mtls"]),
-        Some((name, _)) => ["mp", "mountpoint", "refer", "replicas", "reexport", "squash_uids", "squash_gids"].contains(&name),
+        Some(("squash_uids" | "squash_gids", ids)) => ids.split('-').all(|id| id.parse::<u32>().is_ok()),
+        Some((name, _)) => ["mp", "mountpoint", "refer", "replicas", "reexport"].contains(&name),
         None if MOUNT_POINT.contains(&option) => true,
         // A share's key takes more than Linux does: these words, any case, and other separators.
         None if ["", "fsid", "manage_gids"].contains(&option) => false,
@@ -57,15 +58,21 @@ pub(super) fn is_known_to_linux(option: &str) -> bool {
     }
 }
 
+/// Linux' own test. It does not follow a link, and misses a bind mount within one file system.
+fn is_mount_point(path: &Path) -> bool {
+    let (Ok(own), Ok(above)) = (path.symlink_metadata(), path.join("..").symlink_metadata()) else { return false };
+    own.dev() != above.dev() || own.ino() == above.ino()
+}
+
 /// Fails if the client's option `mountpoint` names a folder that has no mount. `top` is `rootdir`.
-pub(super) fn check_mounted(entry: &Entry, folder: &Path, top: &Path, mount_points: &BTreeSet<PathBuf>) -> Result<(), Fault> {
+pub(super) fn check_mounted(entry: &Entry, folder: &Path, top: &Path) -> Result<(), Fault> {
     let mut options = entry.all_options().map(|word| word.split_once('=').unwrap_or((word, "")));
     let point = match options.rfind(|(name, _)| MOUNT_POINT.contains(name)) {
         None => return Ok(()),
         Some((_, "")) => folder.to_owned(),
-        Some((_, path)) => real_folder(&top.join(path.trim_start_matches('/'))),
+        Some((_, path)) => top.join(path.strip_prefix('/').ok_or_else(|| Fault::Unmounted(path.into()))?.trim_start_matches('/')),
     };
-    if mount_points.contains(&point) { Ok(()) } else { Err(Fault::Unmounted(point)) }
+    if is_mount_point(&point) { Ok(()) } else { Err(Fault::Unmounted(point)) }
 }
 
 /// The options of a client, sorted by whether they can differ between its flavors.

@@ -6,6 +6,9 @@ use super::options::is_known_to_linux;
 use crate::exports::plan::Plan;
 use crate::exports::tidy_path;
 
+/// The longest word after a path that `exportfs` reads.
+const WORD_BYTES_MAX: usize = 511;
+
 #[derive(Debug)]
 pub(in crate::exports) struct Line {
     pub(super) path: String,
@@ -128,6 +131,9 @@ fn options_in(text: &str) -> Vec<String> {
 
 /// Why Linux reads neither this word after a path, nor the rest of the file.
 fn fatal_fault_of(word: &str) -> Option<String> {
+    if word.len() > WORD_BYTES_MAX {
+        return Some(format!("a client with its options has more than {WORD_BYTES_MAX} bytes"));
+    }
     let options = match (word.strip_prefix('-'), word.split_once('(')) {
         (Some(options), _) => Some(options),
         (None, Some((_, options))) => options.strip_suffix(')'),
@@ -178,6 +184,10 @@ pub(in crate::exports) fn read(text: &str, file: &str, plan: &mut Plan) -> Vec<L
         // A line without a client is for all machines. That must not follow from a slip.
         if entries.is_empty() && end.is_none() && line.early_end.is_none() {
             entries = entries_in(&[&line.words[1..], &["*".to_owned()]].concat());
+        } else if let Some(last) = line.words.last().filter(|word| end.is_none() && word.starts_with('-')) {
+            let text =
+                format!("Linux gives all machines the options {} at its end: if that is meant, write * after them", quoted(last));
+            plan.note(&place, text);
         }
         if !path.starts_with('/') {
             plan.note_left_out(&place, format!("{} is no absolute path: {ADVICE}", quoted(path)));
