@@ -53,6 +53,16 @@ impl View {
         records
     }
 
+    /// Shows the key and the value of each of those records in turn. A group can have so many that
+    /// a small node has no room for all at once.
+    #[doc(hidden)]
+    pub fn visit_records(&self, group: &Group, mut visit: impl FnMut(&[u8], &[u8])) {
+        self.each(group, &mut |record| {
+            let Record { key, value } = record.record();
+            visit(&key, &value);
+        });
+    }
+
     /// The hash of the state.
     pub fn hash(&self) -> StateHash {
         self.hash

@@ -22,9 +22,9 @@ const USED_PER_THREAD: u64 = 2 * MIB;
 const RESERVED_PER_THREAD: u64 = 16 * MIB;
 /// The runtime gets one worker for so much of a ulimit.
 const RESERVED_PER_WORKER: u64 = 96 * MIB;
-/// Below this ulimit mimalloc works without arenas. That is slower, but an arena counts in full even
-/// after its memory has been freed.
-const ARENAS_FROM: u64 = 1024 * MIB;
+/// Below this ulimit only small objects lie in mimalloc's arenas. That is slower, but what an arena
+/// has once used counts even after it has been freed.
+const LARGE_OBJECTS_IN_ARENAS_FROM: u64 = 1024 * MIB;
 
 /// Fails if a limit is too low for a node.
 pub(super) fn check_limit() -> Result<(), Failure> {
@@ -62,14 +62,20 @@ pub(super) fn fit_into_limit() -> Result<(), Failure> {
 /// The environment with which the process reserves little more than it uses.
 fn settings_for(ulimit: u64) -> Vec<(&'static str, String)> {
     let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get) as u64;
-    let has_arenas = ulimit >= ARENAS_FROM;
-    vec![
+    let mut settings = vec![
         ("TOKIO_WORKER_THREADS", cores.min(ulimit / RESERVED_PER_WORKER).to_string()),
         // By default glibc reserves 64 MiB for each thread, and mimalloc 1 GiB at a time.
         ("MALLOC_ARENA_MAX", "1".to_owned()),
-        ("MIMALLOC_ARENA_RESERVE", if has_arenas { "64MiB" } else { "0" }.to_owned()),
-        ("MIMALLOC_PAGE_COMMIT_ON_DEMAND", u8::from(!has_arenas).to_string()),
-    ]
+        ("MIMALLOC_ARENA_RESERVE", "64MiB".to_owned()),
+    ];
+    if ulimit < LARGE_OBJECTS_IN_ARENAS_FROM {
+        // Small objects need an arena. Outside of one, mimalloc does not use a block of a full page
+        // again if another thread than the page's own has freed it.
+        settings.push(("MIMALLOC_ARENA_MAX_OBJECT_SIZE", "64KiB".to_owned()));
+        settings.push(("MIMALLOC_ARENA_EAGER_COMMIT", "0".to_owned()));
+        settings.push(("MIMALLOC_PAGE_COMMIT_ON_DEMAND", "1".to_owned()));
+    }
+    settings
 }
 
 /// Replaces the process, because the allocators read their settings before `main`. Returns if all

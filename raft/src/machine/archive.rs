@@ -44,9 +44,13 @@ impl Archive {
     pub(super) fn write(&self, meta: &SnapshotMeta, view: &View) -> Result<SnapshotFile, Unusable> {
         let mut writer = self.shared.store.write(meta)?;
         for group in view.groups() {
-            for record in view.records(&group) {
-                writer.record(&record.key, &record.value)?;
-            }
+            let mut written = Ok(());
+            view.visit_records(&group, |key, value| {
+                if written.is_ok() {
+                    written = writer.record(key, value);
+                }
+            });
+            written?;
         }
         let file = writer.finish(view.hash().0)?;
         let mut found = StateHash::default();

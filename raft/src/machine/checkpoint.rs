@@ -91,10 +91,9 @@ fn change(
         go_on(abandon)?;
         let mut batch = CheckpointBatch::default();
         for group in groups.by_ref().take(GROUPS_PER_BATCH) {
-            let records = view.records(group);
-            match records.as_slice() {
-                [] => batch.delete(address(group)),
-                records => batch.put(address(group), pack(records)),
+            match pack(view, group) {
+                None => batch.delete(address(group)),
+                Some(packed) => batch.put(address(group), packed),
             }
         }
         changer.change(batch)?;
@@ -108,7 +107,9 @@ fn fill(filler: &mut Filler<'_>, view: &View, abandon: &CancellationToken) -> Re
     groups.sort_unstable();
     for group in &groups {
         go_on(abandon)?;
-        filler.put(&address(group), &pack(&view.records(group)))?;
+        if let Some(packed) = pack(view, group) {
+            filler.put(&address(group), &packed)?;
+        }
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 //! What is written together is read together, and a table of a million leases has three records for each. One value for a group of
 //! them takes a third of the operations of the store, which dominate the time of a checkpoint and of a start.
 
-use lease::{Group, Record, StateHash};
+use lease::{Group, StateHash, View};
 use prost::encoding::{decode_varint, encode_varint};
 
 /// The version of the format.
@@ -37,21 +37,34 @@ pub(super) fn address(group: &Group) -> Vec<u8> {
 }
 
 /// Puts the records of a group together.
-pub(super) fn pack(records: &[Record]) -> Vec<u8> {
-    let mut packed = Vec::with_capacity(1 + records.iter().map(|record| record.key.len() + record.value.len() + 4).sum::<usize>());
-    packed.push(VERSION);
-    let mut before: &[u8] = &[];
-    for Record { key, value } in records {
+#[derive(Debug, Default)]
+struct Packer {
+    packed: Vec<u8>,
+    last_key: Vec<u8>,
+}
+
+impl Packer {
+    fn add(&mut self, key: &[u8], value: &[u8]) {
+        let Packer { packed, last_key } = self;
+        if packed.is_empty() {
+            packed.push(VERSION);
+        }
         // The keys of a group begin alike.
-        let shared = before.iter().zip(key).take_while(|(one, other)| one == other).count();
-        encode_varint(shared as u64, &mut packed);
-        encode_varint((key.len() - shared) as u64, &mut packed);
+        let shared = last_key.iter().zip(key).take_while(|(one, other)| one == other).count();
+        encode_varint(shared as u64, packed);
+        encode_varint((key.len() - shared) as u64, packed);
         packed.extend_from_slice(&key[shared..]);
-        encode_varint(value.len() as u64, &mut packed);
+        encode_varint(value.len() as u64, packed);
         packed.extend_from_slice(value);
-        before = key;
+        key.clone_into(last_key);
     }
-    packed
+}
+
+/// The value of a group. None if the group is gone.
+pub(super) fn pack(view: &View, group: &Group) -> Option<Vec<u8>> {
+    let mut packer = Packer::default();
+    view.visit_records(group, |key, value| packer.add(key, value));
+    Some(packer.packed).filter(|packed| !packed.is_empty())
 }
 
 /// Takes the records of a group apart.

@@ -247,9 +247,9 @@ fn a_shorter_retention_counts_only_after_a_day() {
 #[test]
 fn a_share_that_comes_back_keeps_its_former_snapshots_for_a_day() {
     let table = Table::after(&[
-        "share add other path=/srv/x",
         "share add data path=/srv/x snapshot_every=1h snapshot_keep=48",
         "share remove data",
+        "share add other path=/srv/x",
         "share remove other",
         "share add data path=/srv/x snapshot_every=1h snapshot_keep=4",
     ]);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use lease::{FileId, FileKey, Group, Record, VolumeId};
 
-use super::{Unreadable, address, pack, unpack};
+use super::{Packer, Unreadable, VERSION, address, unpack};
 
 fn record(key: &[u8], value: &[u8]) -> Record {
     Record { key: key.to_vec(), value: value.to_vec() }
@@ -19,10 +19,14 @@ fn unpacked(packed: &[u8]) -> Result<Vec<Record>, Unreadable> {
 #[test]
 fn a_group_has_its_bytes_and_is_read_back() {
     let records = [record(b"file", b"head"), record(b"file1", b""), record(b"file22", b"xy"), record(b"fz", b"!")];
-    let packed = pack(&records);
+    let mut packer = Packer::default();
+    for Record { key, value } in &records {
+        packer.add(key, value);
+    }
+    let packed = packer.packed;
     assert_eq!(packed, b"\x01\x00\x04file\x04head\x04\x011\x00\x04\x0222\x02xy\x01\x01z\x01!");
     assert_eq!(unpacked(&packed).unwrap(), records);
-    assert_eq!(unpacked(&pack(&[])).unwrap(), []);
+    assert_eq!(unpacked(&[VERSION]).unwrap(), []);
 }
 
 #[test]

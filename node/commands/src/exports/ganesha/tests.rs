@@ -191,9 +191,9 @@ fn no_client_of_nfs_4_gets_past_an_export_that_has_stopped_it() {
 
 #[test]
 fn a_folder_that_an_inner_export_refuses_stays_closed_to_clients_of_both_versions() {
-    let served = |inner: &str| lists(&plan(&(export(1, "/a", "Access_Type = RW;") + &export(2, "/a/b", inner))), "path");
-    assert_eq!(served("Access_Type = RO;"), ["/srv/a", "/srv/a/b"]);
+    let served = |inner: &str| lists(&plan(&(export(1, "/a", "Access_Type = RW;") + &export(2, "/a/b", inner))), "nfs_path");
+    assert_eq!(served("Access_Type = RO;"), ["/a /srv/a", "/a/b /srv/a/b"]);
     assert_eq!(served("Access_Type = None;"), [""; 0]);
-    assert_eq!(served(&format!("Access_Type = RW; {}", client("10.0.0.7", "None"))), ["/srv/a/b"]);
-    assert_eq!(served(&client("10.0.0.7", "RW")), ["/srv/a/b"]);
+    assert_eq!(served(&format!("Access_Type = RW; {}", client("10.0.0.7", "None"))), ["/a/b /srv/a/b"]);
+    assert_eq!(served(&client("10.0.0.7", "RW")), ["/a/b /srv/a/b"]);
 }
