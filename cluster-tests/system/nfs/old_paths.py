@@ -36,7 +36,7 @@ def check_a_share_has_its_old_path() -> None:
         mounts = [linux.mount("10.0.0.2:/srv/nfs/media/films", options) for options in VERSIONS]
         cluster.do("share", "remove", "music")
         cluster.do("share", "remove", "media")
-        cluster.export("media", "nfs3=true", "nfs_path=/srv/nfs/media")
+        cluster.open_share("media", NETWORK, "nfs_root_squash=false", "nfs3=true", "nfs_path=/srv/nfs/media")
         for number, mount in enumerate(mounts):
             equal(linux.run(f"touch {mount}/{number}; cat {mount}/one"), "frames")
 
