@@ -22,7 +22,8 @@ use crate::machine::Raft;
 use crate::store::SyncGauge;
 use crate::types::{NodeId, TypeConfig};
 
-/// The longest time for which the leader keeps an entry or a commit from a follower that no commit needs.
+/// The leader holds entries and commits back from a follower for at most this long, while it has a
+/// majority without that follower.
 const SPARE_PAUSE: Duration = Duration::from_millis(50);
 /// The longest time for which it keeps the news of a commit from a voter that it counts on. It checks
 /// as often whether it needs a spare voter, so a voter that fails delays a commit by this and [`QUICK`].

@@ -53,8 +53,8 @@ impl View {
         records
     }
 
-    /// Shows the key and the value of each of those records in turn. A group can have so many that
-    /// a small node has no room for all at once.
+    /// Passes the key and the value of each record of a group to `visit`. A group can have so many
+    /// records that a small node has no room for all at once.
     #[doc(hidden)]
     pub fn visit_records(&self, group: &Group, mut visit: impl FnMut(&[u8], &[u8])) {
         self.each(group, &mut |record| {

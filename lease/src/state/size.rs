@@ -18,7 +18,7 @@ pub const LOCK_BYTES: u64 = 320;
 const LEASE_BYTES: u64 = 256;
 /// The memory of a session with its client.
 const SESSION_BYTES: u64 = 512;
-/// The memory of an intent with its indexes, without its paths. Half of it is for the copies that a
+/// The memory of an intent with its indexes, without its paths. It includes the copies that a
 /// checkpoint makes, because it writes all intents as one group.
 const INTENT_BYTES: u64 = 2048;
 /// The memory of a lent folder, without its path.

@@ -200,7 +200,8 @@ impl Compound {
         self.tell_opened(asked, changes)
     }
 
-    /// Appends the results behind the stateid. `set` limits the attributes that count as set.
+    /// Appends the part of the reply to OPEN that follows the stateid. The reply lists an attribute
+    /// as set only if the client has asked for it and the mask `set` has it.
     pub(super) fn tell_opened(&mut self, asked: &decode::Open, (has_changed_folder, set): (bool, u128)) -> Result<()> {
         let flags = POSIX_LOCKS | if self.calls_back_for_locks() { MAY_NOTIFY_LOCK } else { 0 };
         if has_changed_folder {

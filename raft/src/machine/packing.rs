@@ -60,7 +60,7 @@ impl Packer {
     }
 }
 
-/// The value of a group. None if the group is gone.
+/// Packs the records of a group into one value. Returns none if the group has no records.
 pub(super) fn pack(view: &View, group: &Group) -> Option<Vec<u8>> {
     let mut packer = Packer::default();
     view.visit_records(group, |key, value| packer.add(key, value));

@@ -89,7 +89,8 @@ impl Default for LogConfig {
     fn default() -> LogConfig {
         LogConfig {
             segment_bytes: 64 << 20,
-            // Entries keep the buffers in which they were made or received, which take up to three times as much.
+            // An entry keeps the whole buffer in which it was made or received, so the cache can
+            // take three times this size.
             cache_bytes: 4 << 20,
             read_bytes_max: 1 << 20,
             queued_writes_max: 4096,
