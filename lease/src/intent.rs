@@ -1,4 +1,4 @@
-//! Intents make a change of names one transaction (rule level 12, docs/names.md).
+//! Intents make a change of names one transaction (rule level 12, docs/intents.md).
 //!
 //! A server names the change before it makes it. The table breaks the caching that is in the way, and then holds the files and folders until the server
 //! settles the intent. An intent whose incarnation ends is in doubt, until another server has looked at the storage.

@@ -1,5 +1,6 @@
-//! Gives the changes of NFS 4 their keys (docs/repeats.md). After a failover a client sends its
-//! unanswered requests again in their old slots, and then in a new session under new numbers.
+//! Gives the changes of NFS 4 their keys (docs/inside-failover.md). After a failover a client
+//! sends its unanswered requests again in their old slots, and then in a new session under new
+//! numbers.
 
 use std::collections::BTreeMap;
 

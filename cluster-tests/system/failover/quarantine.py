@@ -1,4 +1,4 @@
-"""Checks that a quarantine ends with a proof, and with nothing else (docs/losses.md)."""
+"""Checks that a quarantine ends with a proof, and with nothing else (docs/inside-failover.md)."""
 
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor

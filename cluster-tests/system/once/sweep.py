@@ -81,7 +81,7 @@ RIVALS = {
 }
 # The client first makes the entry on which these operations act.
 NEED_AN_ENTRY = ("rmdir", "set_attributes")
-# With these faults Windows can get an error although its link is made (docs/repeats.md).
+# With these faults Windows can get an error although its link is made (docs/intents.md).
 ERRORS_BESIDE_FINISHED_LINK = {Kind.TWICE: "FILE_CLOSED", Kind.STALL: "NAME_NOT_FOUND"}
 
 

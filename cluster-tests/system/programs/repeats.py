@@ -1,4 +1,4 @@
-"""Linux repeats a change after a failover, and gets no error from that (docs/names.md)."""
+"""Linux repeats a change after a failover, and gets no error from that (docs/inside-failover.md)."""
 
 import os
 from collections.abc import Callable

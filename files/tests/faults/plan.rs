@@ -313,7 +313,7 @@ impl Planner {
 
     fn plan(&mut self, struck: Request, fault: Fault) -> Plan {
         // No node can notice a pause between its last look at a lock and the change
-        // (docs/losses.md). The kernel looks up names there.
+        // (docs/inside-failover.md). The kernel looks up names there.
         let is_fair = |(call, _): &(Call, u32)| fault != Fault::Pause || *call != Call::LookUp;
         let (call, count) = self.pick(&calls_of(&struck).into_iter().filter(is_fair).collect::<Vec<_>>());
         let (at, share) = ((call, self.random.random_range(0..count)), self.pick(&SHARES));

@@ -1,4 +1,4 @@
-//! Keeps the replay of an overwrite from emptying a second file (rule level 27, docs/repeats.md).
+//! Keeps the replay of an overwrite from emptying a second file (rule level 27, docs/intents.md).
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Gives orphans back to their clients (rule level 22, docs/custody.md).
+//! Gives orphans back to their clients (rule level 22, docs/stranded.md).
 //!
 //! An orphan is an early open that has lost its session before its server could record it. Its
 //! client has the only copy, and repeats the open's name, rights and lease in a reconnect

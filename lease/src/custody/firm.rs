@@ -1,4 +1,4 @@
-//! The requests of firm custody, which loses no early answer (rule level 22, docs/custody.md).
+//! The requests of firm custody, which loses no early answer (rule level 22, docs/caching.md).
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! A change of a file's size or attributes that its client may repeat (rule level 28,
-//! docs/repeats.md).
+//! docs/intents.md).
 
 /// The facts by which another server finds out whether a lost one has altered a file.
 #[doc(hidden)]

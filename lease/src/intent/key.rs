@@ -1,4 +1,4 @@
-//! The keys by which the table knows a request that its client repeats (docs/repeats.md).
+//! The keys by which the table knows a request that its client repeats (docs/inside-failover.md).
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The intent to make a special file (rule level 27, docs/repeats.md).
+//! The intent to make a special file (rule level 27, docs/intents.md).
 //!
 //! The file has no id yet. So the intent is a link of a stand-in whose id is derived from the name,
 //! and the table holds that name as it holds a file.

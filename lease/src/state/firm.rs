@@ -1,4 +1,4 @@
-//! The state of a firm custody (rule level 22, docs/custody.md).
+//! The state of a firm custody (rule level 22, docs/caching.md).
 //!
 //! An *orphan* is an early open that has lost its session before its server could record it.
 

@@ -1,4 +1,4 @@
-//! Finds the first try of a request that its client repeats (docs/repeats.md).
+//! Finds the first try of a request that its client repeats (docs/inside-failover.md).
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
 //! Finds out what a compound of Linux or a Mac changes, and answers one that the client repeats
-//! after a failover (docs/repeats.md).
+//! after a failover (docs/inside-failover.md).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,5 +1,5 @@
 //! Gives the changes that Linux and macOS ask for by path their keys, and ends the records of
-//! earlier ones (docs/repeats.md).
+//! earlier ones (docs/inside-failover.md).
 //!
 //! Both lock a folder while they change a name there, and a file while they change its attributes.
 //! So a request is a repeat if it is the first change of its folder or file after a reconnect, and

@@ -1,5 +1,5 @@
 //! The changes for which the table keeps a record until the client has the reply
-//! (docs/repeats.md).
+//! (docs/inside-failover.md).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

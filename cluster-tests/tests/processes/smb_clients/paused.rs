@@ -90,8 +90,8 @@ async fn a_node_that_was_paused_writes_over_nothing() -> Result<()> {
     let mut landed = Vec::new();
     for round in 1..=ROUNDS {
         let asleep = if round % 4 == 0 { LONG } else { SHORT };
-        // No node can fence a signal between its last check and the write (docs/losses.md). That is
-        // rare, while a missing check fails most rounds.
+        // No node can fence a signal between its last check and the write
+        // (docs/inside-failover.md). That is rare, while a missing check fails most rounds.
         for own in [round, round + ROUNDS] {
             let is_kept = overtaken(&served, own, asleep).await.with_context(|| format!("round {own}"))?;
             served.cluster.agreement().await?;

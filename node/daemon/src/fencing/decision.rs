@@ -1,4 +1,5 @@
-//! Decides the leader's next step for one node, as a pure function of the facts (docs/losses.md).
+//! Decides the leader's next step for one node, as a pure function of the facts
+//! (docs/inside-failover.md).
 //!
 //! A fence is like a power cut for the node's mounts. So a fence is right only if the machine has
 //! failed, and wrong if the storage has. No length of time ends a quarantine: without a fence, the

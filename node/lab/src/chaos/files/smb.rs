@@ -141,7 +141,8 @@ impl Smb {
         self.file = Some(file);
         let answer = loop {
             self.connect().await;
-            // A node can die between making a file and marking it as this request's (docs/names.md).
+            // A node can die between making a file and marking it as this request's
+            // (docs/intents.md).
             let also: Expected = if is_replay { &["OBJECT_NAME_COLLISION"] } else { &[] };
             match self.exchange(("CREATE", path), is_replay, also, &[(Command::Create, &body)]).await {
                 Err(Failed::Unanswered) if opening.durable && self.actor.world.is_available() => is_replay = true,
