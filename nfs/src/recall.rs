@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use files::SilentWaiter;
 use files::posix::{NfsListener, NfsNotice};
 use lease::{ConnectionId, OpenId, SessionId};
@@ -17,8 +18,9 @@ use crate::life::Life;
 use crate::state::{Other, Part};
 use crate::status::Status;
 
-/// The first and the longest pause between two tries of a recall.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
+/// The pauses between the tries of a recall.
+const PAUSES: ExponentialBuilder =
+    ExponentialBuilder::new().with_min_delay(Duration::from_millis(10)).with_max_delay(PAUSE_MAX).without_max_times();
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 /// The node closes the file of a delegation that the client has not read or written for so long.
 const IDLE_AFTER: Duration = Duration::from_secs(1);
@@ -50,8 +52,9 @@ impl NfsListener for Listener {
 impl Life {
     /// The client that has a delegation, and its stateid. A notice can come before the OPEN or the take-over has recorded them.
     async fn holder(&self, session: SessionId, open: OpenId) -> Option<(Arc<Client>, Other)> {
-        let (begun, mut pause, mut wanted) = (Instant::now(), PAUSE_MIN, None::<BTreeSet<Other>>);
-        while begun.elapsed() < self.config.lease_time {
+        let begun = Instant::now();
+        let mut wanted = None::<BTreeSet<Other>>;
+        for pause in PAUSES.build().take_while(|_| begun.elapsed() < self.config.lease_time) {
             let client = self.clients.lock().values().find(|client| client.session() == Some(session)).cloned();
             if let Some(client) = client {
                 let (found, may_come) = {
@@ -69,7 +72,6 @@ impl Life {
                 }
             }
             sleep(pause).await;
-            pause = PAUSE_MAX.min(pause * 2);
         }
         None
     }
@@ -129,10 +131,14 @@ impl Life {
     }
 
     async fn ask_back(&self, client: &Arc<Client>, held: &Delegated, deadline: Option<tokio::time::Instant>) {
-        let (other, mut pause) = (held.part.other, PAUSE_MIN);
+        let other = held.part.other;
         let recall = Callback::Recall(held.id(), FileHandle::File { share: held.part.share, id: held.file.file });
         let is_recalled = || client.states.lock().delegations.get(&other).is_some_and(|found| found.stage == Stage::Recalled);
-        while is_recalled() && !client.has_left.is_cancelled() && deadline.is_none_or(|end| tokio::time::Instant::now() < end) {
+        for pause in PAUSES.build() {
+            let is_late = deadline.is_some_and(|end| tokio::time::Instant::now() >= end);
+            if !is_recalled() || client.has_left.is_cancelled() || is_late {
+                return;
+            }
             // Until then the recall may overtake the reply that tells the client of its delegation.
             let has_heard = held.told_by.is_none_or(|told| self.has_reached_client(told));
             match self.call_back(client, recall).await {
@@ -148,7 +154,6 @@ impl Life {
                 }
                 _ => sleep(pause).await,
             }
-            pause = PAUSE_MAX.min(pause * 2);
         }
     }
 

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::{StreamExt as _, TryStreamExt as _};
+use procfs_core::{FromRead as _, Meminfo};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use smb::client::Handle;
 use tempfile::TempDir;
@@ -192,7 +193,5 @@ async fn smbd(count: usize) -> Result<(usize, f64)> {
 
 /// In KiB.
 fn free_memory() -> Result<u64> {
-    let text = fs::read_to_string("/proc/meminfo")?;
-    let line = text.lines().find_map(|line| line.strip_prefix("MemAvailable:")).context("no MemAvailable")?;
-    Ok(line.trim().trim_end_matches("kB").trim().parse()?)
+    Ok(Meminfo::from_file("/proc/meminfo")?.mem_available.context("no MemAvailable")? / 1024)
 }

@@ -7,6 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
+use procfs_core::{CpuInfo, FromRead as _};
 use serde::Serialize;
 use tempfile::TempDir;
 
@@ -50,9 +51,7 @@ pub fn load_average() -> Result<f64> {
 }
 
 fn model() -> Option<String> {
-    let text = fs::read_to_string("/proc/cpuinfo").ok()?;
-    let line = text.lines().find(|line| line.starts_with("model name"))?;
-    Some(line.split_once(':')?.1.trim().to_owned())
+    Some(CpuInfo::from_file("/proc/cpuinfo").ok()?.model_name(0)?.to_owned())
 }
 
 fn sync() -> Result<f64> {

@@ -15,12 +15,13 @@ mod trusts;
 mod unix_realm;
 pub mod winbind;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use moka::sync::Cache;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -30,6 +31,7 @@ use self::controller::Controller;
 use self::files::Files;
 pub use self::files::{SidPair, sid_pairs};
 pub use self::keytab::Keytab;
+use self::membership::{ASKED_MAX, ASKS_AGAIN_AFTER};
 pub use self::membership::{Membership, Node, SidMap};
 pub use self::names::{Named, Query, SidType, account_domain, look_up};
 pub use self::trusts::TRANSLATED_MAX;
@@ -73,8 +75,8 @@ struct Inner {
     membership: watch::Sender<Arc<Membership>>,
     /// It changes with the files and the membership.
     version: AtomicU64,
-    /// When the leader has last found no id for each of these SIDs.
-    without_id: Mutex<BTreeMap<Sid, Instant>>,
+    /// The SIDs for which the leader has lately found no id.
+    without_id: Cache<Sid, ()>,
     replays: Replays,
     names: Mutex<names::Cache>,
     /// The DNS name of the forest, once the directory has told it.
@@ -95,7 +97,8 @@ impl Domain {
     /// Reads the keytab and the SID map. The error is a sentence for operators.
     pub fn load(config: DomainConfig) -> Result<Domain, String> {
         let files = watch::Sender::new(Arc::new(Files::read(&config)?));
-        let (membership, without_id, replays, names, forest, asking, lookup_problem, trusts) = Default::default();
+        let (membership, replays, names, forest, asking, lookup_problem, trusts) = Default::default();
+        let without_id = Cache::builder().max_capacity(ASKED_MAX).time_to_live(ASKS_AGAIN_AFTER).build();
         let version = membership::new_version().into();
         Ok(Domain(Arc::new(Inner {
             config,

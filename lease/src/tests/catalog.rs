@@ -97,7 +97,7 @@ fn the_shares_of_the_catalog_outlast_the_settings_of_each_leader() {
 fn the_stored_form_stays() {
     let mut state = table(CATALOG_SINCE);
     let orders = change(7, 0, [("a", Some(b"record".to_vec()))]).into_orders().unwrap();
-    let written = format!("{:02x?}", orders[0].clone().into_bytes()).replace([' ', ',', '[', ']'], "");
+    let written = data_encoding::HEXLOWER.encode(&orders[0].clone().into_bytes());
     apply(&mut state, orders);
     assert_eq!(
         (written.as_str(), state.hash().to_string().as_str()),

@@ -9,8 +9,7 @@ use crate::{
 };
 
 fn hex(bytes: &[u8]) -> String {
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    digits.filter_map(|digit| char::from_digit(u32::from(digit), 16)).collect()
+    data_encoding::HEXLOWER.encode(bytes)
 }
 
 fn records(state: &State) -> Vec<Record> {
@@ -83,8 +82,7 @@ pub(super) fn has_these_bytes(state: &State, golden: &str) {
         records(state).iter().map(|record| format!("{} {}", hex(&record.key), hex(&record.value))).collect();
     lines.sort();
     assert_eq!(lines, golden.lines().collect::<Vec<_>>(), "\n{}\n", lines.join("\n"));
-    let bytes =
-        |hex: &str| -> Vec<u8> { (0..hex.len() / 2).map(|at| u8::from_str_radix(&hex[2 * at..2 * at + 2], 16).unwrap()).collect() };
+    let bytes = |hex: &str| data_encoding::HEXLOWER.decode(hex.as_bytes()).unwrap();
     let golden = golden.lines().map(|line| {
         let (key, value) = line.split_once(' ').unwrap();
         Record { key: bytes(key), value: bytes(value) }

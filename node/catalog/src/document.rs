@@ -83,7 +83,7 @@ pub fn read(text: &str) -> Result<Document, Refusal> {
     if text.len() > BYTES_MAX {
         return Err(Refusal::Invalid(format!("the file has more than {} MiB", BYTES_MAX >> 20)));
     }
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    let text = rpc::text::decode(text.into()).map_err(|error| Refusal::Invalid(error.to_string()))?;
     let mut document = Document { kinds: BTreeSet::new(), is_partial: false, records: Vec::new() };
     let mut counts = BTreeMap::new();
     for piece in pieces::split(&text)? {

@@ -10,6 +10,7 @@ use super::document::Document;
 use super::members::Members;
 use super::retention::FORMER_RETENTIONS;
 use super::slips::Setting;
+use super::text::trimmed_name;
 use super::{Draft, Kind, Record, Refusal, Type, quoted, values};
 
 /// The keys that keep their values if a document leaves them out.
@@ -24,15 +25,10 @@ pub(super) enum How {
     Take,
 }
 
-/// A name without spaces at its ends, and without the byte order mark that a script passes on from the first line of a list.
-fn trimmed(name: &str) -> &str {
-    name.trim_start_matches('\u{feff}').trim()
-}
-
 impl Draft {
     /// Adds a record. A user that exists gets the settings, as in a file of users.
     pub fn add(&mut self, asked: &pb::CatalogRecord) -> Result<(), Refusal> {
-        let (kind, name) = (Kind::named(&asked.kind)?, trimmed(&asked.name));
+        let (kind, name) = (Kind::named(&asked.kind)?, trimmed_name(&asked.name));
         match self.get(kind, name) {
             Some(record) if kind == Kind::User => self.write(record, &asked.settings),
             Some(record) => Err(Refusal::Conflict(format!("{record} exists already: tenure {} set changes it", kind.name()))),
@@ -44,7 +40,7 @@ impl Draft {
         let kind = Kind::named(&asked.kind)?;
         let mut record = if kind.is_single() { self.single(kind) } else { self.existing(kind, &asked.name)? };
         if kind == Kind::Address && asked.name.contains('/') {
-            record.name = values::named(kind, trimmed(&asked.name)).map_err(Refusal::Invalid)?.name;
+            record.name = values::named(kind, trimmed_name(&asked.name)).map_err(Refusal::Invalid)?.name;
         }
         self.write(record, &asked.settings)
     }
@@ -64,7 +60,7 @@ impl Draft {
     pub fn apply(&mut self, document: &Document) -> Result<(), Refusal> {
         let (mut listed, mut members) = (BTreeSet::new(), Members::new());
         for (kind, asked) in &document.records {
-            let (name, before) = (trimmed(&asked.name), self.get(*kind, trimmed(&asked.name)));
+            let (name, before) = (trimmed_name(&asked.name), self.get(*kind, trimmed_name(&asked.name)));
             let mut record = match &before {
                 Some(before) if document.is_partial && kind.is_single() => before.clone(),
                 // Lists name an account as it was first written.
@@ -99,7 +95,8 @@ impl Draft {
     fn existing(&self, kind: Kind, name: &str) -> Result<Record, Refusal> {
         let missing =
             || if kind.is_single() { String::new() } else { format!(" {}: tenure {} list shows all", quoted(name), kind.name()) };
-        self.get(kind, trimmed(name)).ok_or_else(|| Refusal::Conflict(format!("the catalog has no {}{}", kind.name(), missing())))
+        self.get(kind, trimmed_name(name))
+            .ok_or_else(|| Refusal::Conflict(format!("the catalog has no {}{}", kind.name(), missing())))
     }
 
     fn write(&mut self, record: Record, settings: &[pb::CatalogSetting]) -> Result<(), Refusal> {

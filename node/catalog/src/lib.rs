@@ -60,7 +60,7 @@ pub use retention::snapshots_to_keep;
 pub use roles::viewer_sids;
 pub use snapshots::{Schedule, meets, snapshot_folder};
 pub use suggestion::nearest;
-pub use text::{invisible_character, printable, quoted};
+pub use text::{invisible_character, printable, quoted, trimmed_name};
 pub use units::{Capacity, NotAValue, Period, Size, truth};
 pub use values::{LIST_ITEMS_MAX, dialect, from_hex, hex, network};
 

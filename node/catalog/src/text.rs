@@ -9,6 +9,12 @@ pub fn invisible_character(line: &str) -> Option<String> {
     Some(format!("the line has a character that cannot be seen (U+{:04X}): type it again", u32::from(unseen)))
 }
 
+/// A name without spaces at its ends, and without the byte order mark that a script passes on from
+/// the first line of a list.
+pub fn trimmed_name(name: &str) -> &str {
+    name.trim_start_matches('\u{feff}').trim()
+}
+
 /// True for the characters that reverse the text after them, so that `gpj.exe` shows as `exe.jpg`.
 fn changes_direction(character: char) -> bool {
     matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')

@@ -1,12 +1,12 @@
 //! Checks names and values as operators write them, and gives each its usual spelling.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::net::IpAddr;
 use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use files::ShareConfig;
 use identity::Sid;
 use identity::auth::{check_keytab, check_user_name, nt_hash};
@@ -335,13 +335,9 @@ fn keytab(text: &str) -> Result<String, String> {
 }
 
 pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("writing to a string");
-        text
-    })
+    HEXLOWER.encode(bytes)
 }
 
 pub fn from_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
-    let is_hex = text.len() == 2 * N && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    is_hex.then(|| std::array::from_fn(|place| u8::from_str_radix(&text[2 * place..2 * place + 2], 16).unwrap_or_default()))
+    HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()?.try_into().ok()
 }

@@ -5,9 +5,10 @@ mod evict;
 use clap::{Args, Subcommand};
 use rpc::proto::v1 as pb;
 use serde::Serialize;
+use tenure_catalog::hex;
 use tenure_common::exit::Failure;
 use tenure_common::output::{Report, count, print, table};
-use tenure_common::status::leases::{PAGE, id16};
+use tenure_common::status::leases::PAGE;
 use tenure_sdk::Admin;
 
 use self::evict::ClientEvict;
@@ -65,7 +66,7 @@ impl ClientReport {
     /// The client of the wire; `now` is log time in milliseconds.
     pub(super) fn new(entry: &pb::ClientEntry, now: u64) -> ClientReport {
         ClientReport {
-            client: id16(&entry.client),
+            client: hex(&entry.client),
             connections: entry.connections,
             sessions: entry.sessions,
             evicted: entry.evicted,

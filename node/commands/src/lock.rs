@@ -5,10 +5,11 @@ use lease::nfs3::{LockId, Process, address_of};
 use lease::{ClientGuid, NfsClient, NfsOwner, NfsOwnerId, OpenId, SessionId};
 use rpc::proto::v1 as pb;
 use serde::Serialize;
+use tenure_catalog::hex;
 use tenure_common::exit::Failure;
 use tenure_common::output::{Report, count, print, table};
 use tenure_common::status::file_path::file_key;
-use tenure_common::status::leases::{PAGE, file_name, id16};
+use tenure_common::status::leases::{PAGE, file_name};
 use tenure_sdk::{Admin, LockFilter};
 
 use super::remote::{Remote, cluster};
@@ -119,8 +120,8 @@ impl LockReport {
             waiting: entry.waiting,
             open: of_smb.then(|| OpenId::new(entry.open).to_string()),
             session: of_smb.then(|| SessionId::new(entry.session).to_string()),
-            nfs_owner: (!of_smb).then(|| id16(&entry.nfs_owner)),
-            client: id16(&entry.client),
+            nfs_owner: (!of_smb).then(|| hex(&entry.nfs_owner)),
+            client: hex(&entry.client),
             nfs3: Nfs3Holder::of(entry),
         }
     }

@@ -157,5 +157,5 @@ async fn show(State(web): State<Arc<Web>>) -> impl IntoResponse {
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (REFERRER_POLICY, "no-referrer"),
     ];
-    (headers, Html(Box::pin(page::page(&web)).await))
+    (headers, Html(Box::pin(page::page(&web)).await.into_string()))
 }

@@ -176,7 +176,7 @@ async fn serve(site: Arc<Site>, tls: TlsAcceptor, stream: TcpStream, peer: Socke
         return http::answer(stream, Router::new().fallback(advice)).await;
     }
     match timeout(http::SENT_WITHIN, tls.accept(stream)).await.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-        Ok(stream) => http::answer(stream, Router::new().fallback(move |request| gate::answer(site, peer, request))).await,
+        Ok(stream) => http::answer(stream, gate::routes(site, peer)).await,
         Err(error) => tracing::debug!(%peer, %error, "a browser's TLS handshake has failed"),
     }
 }

@@ -19,11 +19,7 @@ fn membership() -> Membership {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    use std::fmt::Write;
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").unwrap();
-        text
-    })
+    data_encoding::HEXLOWER.encode(bytes)
 }
 
 #[test]

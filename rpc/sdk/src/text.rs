@@ -2,27 +2,20 @@
 
 use std::io;
 
-/// The text of a file: UTF-8 with or without a byte order mark, or UTF-16 with one, which is what the shell of Windows writes. Lines end with a
-/// newline, however they ended there. A mark at the start of a later line is dropped too: it remains where files were joined.
+/// The text of a file: UTF-8 with or without a byte order mark, or UTF-16 with one, which is what
+/// the shell of Windows writes. Lines end with a newline, however they ended there. A mark at the
+/// start of a later line is dropped too: it remains where files were joined.
 ///
 /// # Errors
 /// `InvalidData` if the bytes are no such text.
+#[expect(clippy::needless_pass_by_value, reason = "other programs call it with this signature")]
 pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
-    let text = match bytes.as_slice() {
-        [0xFF, 0xFE, units @ ..] => from_utf16(units, u16::from_le_bytes),
-        [0xFE, 0xFF, units @ ..] => from_utf16(units, u16::from_be_bytes),
-        _ => String::from_utf8(bytes).ok(),
-    };
-    let text = text.map(|text| if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text });
-    let unmarked = |text: &str| text.split_inclusive('\n').map(|line| line.trim_start_matches('\u{feff}')).collect();
-    let text = text.map(|text| if text.contains('\u{feff}') { unmarked(&text) } else { text });
-    text.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8 text: save it as UTF-8"))
-}
-
-fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let (units, rest) = bytes.as_chunks::<2>();
-    let units: Vec<u16> = units.iter().copied().map(unit).collect();
-    rest.is_empty().then(|| String::from_utf16(&units).ok())?
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
+    if is_malformed {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8 text: save it as UTF-8"));
+    }
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+    Ok(text.split_inclusive('\n').map(|line| line.trim_start_matches('\u{feff}')).collect())
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ fn acceptor() -> Acceptor {
 }
 
 fn accounts() -> Users {
-    let line = |name: &str, password: &str| format!("{name}:{}\n", nt_hash(password).map(|byte| format!("{byte:02x}")).concat());
+    let line = |name: &str, password: &str| format!("{name}:{}\n", data_encoding::HEXLOWER.encode(&nt_hash(password)));
     Users::parse(&(line("Torture", "Passw0rd") + &line("administrator", "Password01!"))).unwrap()
 }
 

@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use rpc::proto::v1 as pb;
@@ -20,8 +20,8 @@ use crate::{Sid, Token};
 /// How long a client waits for ids that the id map lacks.
 const IDS_WITHIN: Duration = Duration::from_secs(4);
 /// How long a node does not ask again for the id of a SID that got none.
-const ASKS_AGAIN_AFTER: Duration = Duration::from_secs(30);
-const ASKED_MAX: usize = 200_000;
+pub(super) const ASKS_AGAIN_AFTER: Duration = Duration::from_secs(30);
+pub(super) const ASKED_MAX: u64 = 200_000;
 
 /// For a SID of the domain, the further SIDs that its users have here.
 pub type SidMap = BTreeMap<Sid, Vec<Sid>>;
@@ -107,16 +107,14 @@ impl Domain {
     pub async fn provide_ids(&self, sids: impl IntoIterator<Item = &Sid>) -> Result<(), String> {
         let membership = self.membership();
         let mut lacking: Vec<Sid> = sids.into_iter().filter(|sid| membership.ids.lacks(sid)).cloned().collect();
-        lacking.retain(|sid| self.0.without_id.lock().get(sid).is_none_or(|since| since.elapsed() > ASKS_AGAIN_AFTER));
+        lacking.retain(|sid| !self.0.without_id.contains_key(sid));
         let Some(node) = membership.node.as_ref().filter(|_| !lacking.is_empty()) else { return Ok(()) };
         let provided = tokio::time::timeout(IDS_WITHIN, node.provide_ids(lacking.clone())).await;
         provided.map_err(|_| "the leader has not answered in time")??;
-        let mut asked = self.0.without_id.lock();
-        if asked.len() >= ASKED_MAX {
-            asked.clear();
-        }
         let ids = &self.membership().ids;
-        asked.extend(lacking.into_iter().filter(|sid| ids.lacks(sid)).map(|sid| (sid, Instant::now())));
+        for sid in lacking.into_iter().filter(|sid| ids.lacks(sid)) {
+            self.0.without_id.insert(sid, ());
+        }
         Ok(())
     }
 }

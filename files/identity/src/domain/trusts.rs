@@ -4,7 +4,7 @@
 //! Each domain is asked separately, so that a domain that is down hides no name of another.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -30,13 +30,14 @@ const FAILURE_LASTS: Duration = Duration::from_secs(15);
 pub(super) struct Trusts {
     cache: Mutex<Cache>,
     requests: Semaphore,
-    /// The time and the cause of the last failure, by the domain's name or SID.
-    failures: Mutex<BTreeMap<String, (Instant, String)>>,
+    /// The cause of a recent failure, by the domain's name or SID.
+    failures: moka::sync::Cache<String, String>,
 }
 
 impl Default for Trusts {
     fn default() -> Trusts {
-        Trusts { cache: Mutex::default(), requests: Semaphore::new(REQUESTS_MAX), failures: Mutex::default() }
+        let failures = moka::sync::Cache::builder().time_to_live(FAILURE_LASTS).build();
+        Trusts { cache: Mutex::default(), requests: Semaphore::new(REQUESTS_MAX), failures }
     }
 }
 
@@ -45,18 +46,12 @@ impl Trusts {
         self.cache.lock().get(query)
     }
 
-    fn problem(&self, domain: &str) -> Option<String> {
-        let mut failures = self.failures.lock();
-        failures.retain(|_, (since, _)| since.elapsed() < FAILURE_LASTS);
-        failures.get(domain).map(|(_, why)| why.clone())
-    }
-
     /// Asks for accounts of one domain, and notes the answers or the failure.
     async fn ask(&self, node: &dyn Node, own: &Account, domain: &str, queries: &[Query]) {
         let request = async {
             let _turn = self.requests.acquire().await;
             // The requests before this one may have found the accounts, or the domain down.
-            let due = if self.problem(domain).is_none() { self.cache.lock().due(queries) } else { Vec::new() };
+            let due = if self.failures.get(domain).is_none() { self.cache.lock().due(queries) } else { Vec::new() };
             for queries in due.chunks(TRANSLATED_MAX / 2) {
                 self.note(own, queries, node.translate(queries.iter().copied().flat_map(spellings).collect()).await?);
             }
@@ -65,7 +60,7 @@ impl Trusts {
         let outcome = tokio::time::timeout(PATIENCE, request).await;
         if let Err(error) = outcome.unwrap_or_else(|_| Err(format!("no controller has answered within {PATIENCE:?}"))) {
             tracing::warn!(domain, error, "the node cannot look up the names of another domain");
-            self.failures.lock().insert(domain.to_owned(), (Instant::now(), error));
+            self.failures.insert(domain.to_owned(), error);
         }
     }
 
@@ -132,6 +127,6 @@ impl Domain {
     }
 
     pub(super) fn trust_problem(&self, query: &Query) -> Option<String> {
-        self.0.trusts.problem(&foreign_domain(self.membership().account.as_ref()?, query)?)
+        self.0.trusts.failures.get(&foreign_domain(self.membership().account.as_ref()?, query)?)
     }
 }

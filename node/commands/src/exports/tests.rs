@@ -26,7 +26,8 @@ pub(super) fn completed(mut plan: Plan, exports: Vec<Export>, existing: &[Record
 
 fn plan_beside(text: &str, existing: &[Record]) -> Plan {
     let mut plan = Plan::default();
-    let lines = syntax::read(text, "exports", &mut plan);
+    let text = rpc::text::decode(text.into()).unwrap();
+    let lines = syntax::read(&text, "exports", &mut plan);
     completed(plan, linux::exports_of(lines, &Settings::default()), existing)
 }
 

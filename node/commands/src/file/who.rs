@@ -8,9 +8,10 @@ use futures::stream::FuturesUnordered;
 use lease::{Access, Incarnation, OpenId, RequestId, Sequence, ServerId, SessionId, Share};
 use rpc::proto::v1 as pb;
 use serde::Serialize;
+use tenure_catalog::hex;
 use tenure_common::exit::Failure;
 use tenure_common::output::{Report, count, table};
-use tenure_common::status::leases::{LeaseReport, file_name, id16};
+use tenure_common::status::leases::{LeaseReport, file_name};
 use tenure_sdk::Admin;
 
 use crate::lock::{self, LockReport};
@@ -129,10 +130,10 @@ impl OpenReport {
         OpenReport {
             open: OpenId::new(entry.open).to_string(),
             session: (entry.session > 0).then(|| SessionId::new(entry.session).to_string()),
-            client: id16(&entry.client),
+            client: hex(&entry.client),
             user: entry.user.clone(),
             user_name: None,
-            key: entry.key.as_deref().map(id16),
+            key: entry.key.as_deref().map(hex),
             oplock: match entry.oplock() {
                 pb::OplockLevel::Unspecified => None,
                 pb::OplockLevel::Ii => Some("level II"),
@@ -167,7 +168,7 @@ impl ParkedReport {
         };
         ParkedReport {
             request: request.to_string(),
-            client: (!entry.client.is_empty()).then(|| id16(&entry.client)),
+            client: (!entry.client.is_empty()).then(|| hex(&entry.client)),
             what: entry.what.clone(),
         }
     }

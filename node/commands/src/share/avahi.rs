@@ -1,10 +1,10 @@
 //! `tenure share avahi`: the file by which Avahi announces the shares for Time Machine (avahi.service(5)).
 
 use clap::Args;
+use maud::html;
 use serde::Serialize;
 use tenure_catalog::{Kind, key, quoted};
 use tenure_common::exit::Failure;
-use tenure_common::output::html::escaped;
 use tenure_common::output::{self, Report};
 
 use crate::catalog::records;
@@ -60,7 +60,7 @@ fn service_file(shares: &[String], host: Option<&str>) -> Result<String, Failure
     let name = host.and_then(|host| host.split('.').next()).unwrap_or("%h");
     let service = |kind: &str, port: u16, texts: Vec<String>| {
         let lines = [format!("<type>{kind}</type>")].into_iter().chain(host.map(|host| format!("<host-name>{host}</host-name>")));
-        let texts = texts.into_iter().map(|text| format!("<txt-record>{}</txt-record>", escaped(&text)));
+        let texts = texts.into_iter().map(|text| html! { txt-record { (text) } }.into_string());
         let lines: Vec<String> = lines.chain([format!("<port>{port}</port>")]).chain(texts).collect();
         format!("  <service>\n    {}\n  </service>", lines.join("\n    "))
     };

@@ -2,8 +2,3 @@
 
 /// How they look, in light and dark.
 pub const STYLE: &str = include_str!("page.css");
-
-/// Text as HTML has it.
-pub fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
-}

@@ -70,21 +70,12 @@ fn caching(bits: u32) -> String {
     Caching::from_bits(bits).map_or_else(|| format!("{bits:#x}"), |state| state.to_string())
 }
 
-/// Sixteen bytes of the wire as the id that they are; other lengths as they come, in hexadecimal.
-pub fn id16(bytes: &[u8]) -> String {
-    use std::fmt::Write;
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a text takes what is written");
-        text
-    })
-}
-
 impl LeaseReport {
     /// The lease of the wire; `now` is log time in milliseconds.
     pub fn new(entry: &pb::LeaseEntry, now: u64) -> LeaseReport {
         LeaseReport {
-            client: id16(&entry.client),
-            key: id16(&entry.key),
+            client: tenure_catalog::hex(&entry.client),
+            key: tenure_catalog::hex(&entry.key),
             file: entry.file.as_ref().map(file_name).unwrap_or_default(),
             name: entry.name.clone(),
             state: caching(entry.state),

@@ -22,7 +22,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// The sessions of all nodes.
 #[derive(Debug, Clone, Serialize)]
 pub struct SessionsReport {
-    sessions: Vec<SessionReport>,
+    pub sessions: Vec<SessionReport>,
     /// There are more than these.
     pub more: bool,
     /// The nodes that have not answered, whose sessions are missing.
@@ -30,16 +30,16 @@ pub struct SessionsReport {
 }
 
 #[derive(Debug, Clone, Default, Serialize)]
-struct SessionReport {
-    user: String,
-    address: String,
-    node: String,
-    shares: Vec<String>,
-    dialect: String,
+pub struct SessionReport {
+    pub user: String,
+    pub address: String,
+    pub node: String,
+    pub shares: Vec<String>,
+    pub dialect: String,
     signing: Option<String>,
     cipher: Option<String>,
-    opens: u64,
-    age_seconds: u64,
+    pub opens: u64,
+    pub age_seconds: u64,
     /// For `tenure client evict`.
     client: String,
     /// None if the node does not measure it.
@@ -48,7 +48,7 @@ struct SessionReport {
 
 impl SessionsReport {
     /// User, address, node, shares, dialect, signing, cipher, opens and age of each session.
-    pub fn rows(&self) -> impl Iterator<Item = Vec<String>> {
+    fn rows(&self) -> impl Iterator<Item = Vec<String>> {
         self.sessions.iter().cloned().map(|session| {
             let SessionReport { user, address, node, shares, dialect, signing, cipher, opens, age_seconds, client: _, traffic: _ } =
                 session;

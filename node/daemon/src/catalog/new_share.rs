@@ -104,7 +104,7 @@ impl CatalogNode {
         let mut change = change.unwrap_or_default();
         let purpose = if purpose.trim().is_empty() { None } else { Some(purpose.parse::<Purpose>()?) };
         let share = added_share(&mut change)?;
-        let name = share.name.trim_start_matches('\u{feff}').trim().to_owned();
+        let name = tenure_catalog::trimmed_name(&share.name).to_owned();
         let mut settings = Settings(std::mem::take(&mut share.settings));
         let warning = purpose.and_then(|purpose| settings.add_purpose(purpose));
         let group = group.trim();

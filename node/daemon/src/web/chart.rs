@@ -105,8 +105,4 @@ impl Chart<'_> {
             }
         }
     }
-
-    pub(super) fn draw(&self, page: &mut String) {
-        page.push_str(&self.figure().into_string());
-    }
 }

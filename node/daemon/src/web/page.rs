@@ -1,12 +1,11 @@
 //! The status page: the cluster's name and state, the file server, and then Raft. It can be read without scripts.
 
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use lease::{LeaseInfo, LogTime, ServerInfo, State};
+use maud::{DOCTYPE, Markup, Render, html};
 use raft::Consistency;
 use rpc::{Event, EventKind};
-use tenure_common::output::html::escaped;
 use tenure_common::output::{clock, roughly};
 use tenure_common::status::ClusterReport;
 use tenure_common::status::health::Verdict;
@@ -38,48 +37,54 @@ impl Shown {
 }
 
 /// The whole page.
-pub(super) async fn page(web: &Web) -> String {
+pub(super) async fn page(web: &Web) -> Markup {
     let (surveyed, overview, shown) =
         tokio::join!(web.survey(), web.overview(), web.coordinator.read(Consistency::Stale, Shown::of));
     let (mood, summary) = match &surveyed {
         Ok(report) => (mood(report), report.headline()),
         Err(why) => ("bad", why.clone()),
     };
-    let (name, summary, node) = (escaped(web.catalog.cluster_name()), escaped(&summary), web.coordinator.node());
-    let mut page = format!(
-        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
-         <title>{name}: {summary}</title>\n<link rel=\"stylesheet\" href=\"page.css\">\n<script src=\"live.js\" defer></script>\n\
-         <noscript><meta http-equiv=\"refresh\" content=\"5\"></noscript>\n</head>\n<body>\n\
-         <p id=\"silent\" class=\"bad\" role=\"status\" hidden>{node} does not answer: what you see is old.</p>\n\
-         <div id=\"cluster\" data-live>\n<h1>{name}</h1>\n<p id=\"summary\" class=\"{mood}\">{summary}</p>\n"
-    );
-    if let Ok(report) = &surveyed {
-        notices(&mut page, report.health.public_notices());
+    let name = web.catalog.cluster_name();
+    let node = web.coordinator.node();
+    let report = surveyed.as_ref().ok();
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width";
+                title { (name) ": " (summary) }
+                link rel="stylesheet" href="page.css";
+                script src="live.js" defer {}
+                noscript { meta http-equiv="refresh" content="5"; }
+            }
+            body {
+                p id="silent" class="bad" role="status" hidden { (node) " does not answer: what you see is old." }
+                div #cluster data-live {
+                    h1 { (name) }
+                    p #summary class=(mood) { (summary) }
+                    @if let Some(report) = report { (notices(&report.health.public_notices())) }
+                    @if let Some(overview) = &overview { (super::files::file_server(overview)) }
+                    @if let Some(report) = report { (addresses(report)) (nodes(report)) (figures(report)) }
+                    (grants(&web.chronicle.samples()))
+                    @if let Ok(shown) = &shown { (breaks(shown)) (servers(shown, report)) }
+                    (events(&web.options.events.watch().0))
+                    p.small {
+                        "As " (node) " sees it. This page names no user or file, and changes nothing; "
+                        code { "tenure web enable" } " turns on the pages that do."
+                    }
+                }
+            }
+        }
     }
-    if let Some(overview) = &overview {
-        super::files::file_server(&mut page, overview);
-    }
-    if let Ok(report) = &surveyed {
-        addresses(&mut page, report);
-        nodes(&mut page, report);
-        figures(&mut page, report);
-    }
-    grants(&mut page, &web.chronicle.samples());
-    if let Ok(shown) = &shown {
-        breaks(&mut page, shown);
-        servers(&mut page, shown, surveyed.as_ref().ok());
-    }
-    events(&mut page, &web.options.events.watch().0);
-    write!(page, "<p class=\"small\">As {node} sees it. This page names no user or file, and changes nothing; <code>tenure web enable</code> turns on the pages that do.</p>\n</div>\n</body>\n</html>\n")
-        .expect("writing to a string");
-    page
 }
 
-/// Adds a paragraph for each problem.
-pub(crate) fn notices(page: &mut String, notices: Vec<(Verdict, String)>) {
-    for (verdict, sentence) in notices {
-        let (class, label) = if verdict == Verdict::Bad { ("bad", "BAD") } else { ("warning", "Warning") };
-        writeln!(page, "<p class=\"{class}\">{label}: {}</p>", escaped(&sentence)).expect("writing to a string");
+/// A paragraph for each problem.
+pub(crate) fn notices(notices: &[(Verdict, String)]) -> Markup {
+    html! {
+        @for (verdict, sentence) in notices {
+            @if *verdict == Verdict::Bad { p.bad { "BAD: " (sentence) } } @else { p.warning { "Warning: " (sentence) } }
+        }
     }
 }
 
@@ -92,15 +97,10 @@ pub(crate) fn mood(report: &ClusterReport) -> &'static str {
     }
 }
 
-/// A table; a column whose title ends in `#` holds numbers, one in `@` times, and one in `~` what may be long and have no spaces. Each cell has the name of
-/// its column too, which stands before it where there is no room for columns.
-pub(super) fn table(page: &mut String, columns: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
-    table_of_html(page, columns, rows.into_iter().map(|row| row.iter().map(|cell| escaped(cell)).collect()));
-}
-
-/// A [`table`] whose cells are HTML already.
-pub(super) fn table_of_html(page: &mut String, columns: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
-    table_with_headings(page, columns, str::to_owned, rows);
+/// A table of text below a heading, or nothing if there is no row.
+fn section(heading: &str, columns: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> Markup {
+    let rows: Vec<_> = rows.into_iter().collect();
+    html! { @if !rows.is_empty() { h2 { (heading) } (table(columns, |title| html! { (title) }, rows)) } }
 }
 
 /// The title of a column, without the mark of its kind.
@@ -108,40 +108,42 @@ pub(crate) fn title_of(column: &str) -> &str {
     column.trim_end_matches(['#', '@', '~'])
 }
 
-/// A [`table_of_html`]. `heading` makes the HTML of a column's head from its title.
-pub(crate) fn table_with_headings(
-    page: &mut String,
+/// A table. `heading` makes the head of a column from its title.
+///
+/// A column whose title ends in `#` holds numbers, one in `@` times, and one in `~` what may be
+/// long and have no spaces. Each cell has the name of its column too, which stands before it where
+/// there is no room for columns.
+pub(crate) fn table(
     columns: &[&str],
-    heading: impl Fn(&str) -> String,
-    rows: impl IntoIterator<Item = Vec<String>>,
-) {
+    heading: impl Fn(&str) -> Markup,
+    rows: impl IntoIterator<Item = Vec<impl Render>>,
+) -> Markup {
     let class = |column: &str| match column.chars().last() {
-        Some('#') => " class=\"number\"",
-        Some('@') => " class=\"time\"",
-        Some('~') => " class=\"wide\"",
-        Some(_) | None => "",
+        Some('#') => Some("number"),
+        Some('@') => Some("time"),
+        Some('~') => Some("wide"),
+        Some(_) | None => None,
     };
-    page.push_str(if columns.len() > FEW_COLUMNS { "<table class=\"many\">\n<tr>" } else { "<table>\n<tr>" });
-    for column in columns {
-        write!(page, "<th{} scope=\"col\">{}</th>", class(column), heading(title_of(column))).expect("writing to a string");
-    }
-    page.push_str("</tr>\n");
-    for row in rows {
-        page.push_str("<tr>");
-        for (column, cell) in columns.iter().zip(row) {
-            write!(page, "<td{} data-name=\"{}\">{}</td>", class(column), title_of(column), cell).expect("writing to a string");
+    let table_class = if columns.len() > FEW_COLUMNS { Some("many") } else { None };
+    html! {
+        table class=[table_class] {
+            tr { @for column in columns { th class=[class(column)] scope="col" { (heading(title_of(column))) } } }
+            @for row in rows {
+                tr {
+                    @for (column, cell) in columns.iter().zip(row) {
+                        td class=[class(column)] data-name=(title_of(column)) { (cell) }
+                    }
+                }
+            }
         }
-        page.push_str("</tr>\n");
     }
-    page.push_str("</table>\n");
 }
 
 fn or_dash<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| "–".to_owned(), |value| value.to_string())
 }
 
-fn nodes(page: &mut String, report: &ClusterReport) {
-    page.push_str("<h2>Nodes</h2>\n");
+fn nodes(report: &ClusterReport) -> Markup {
     let rows = report.members.iter().map(|member| {
         vec![
             member.node.clone(),
@@ -153,21 +155,16 @@ fn nodes(page: &mut String, report: &ClusterReport) {
             or_dash(member.version.as_ref()),
         ]
     });
-    table(page, &["node", "address~", "role", "state", "lag#", "up for#", "version#"], rows);
+    section("Nodes", &["node", "address~", "role", "state", "lag#", "up for#", "version#"], rows)
 }
 
-fn addresses(page: &mut String, report: &ClusterReport) {
-    let pool = report.pool();
-    if !pool.addresses.is_empty() {
-        page.push_str("<h2>Addresses</h2>\n");
-        table(page, &["address", "node", "interface", "connections#", "standby"], pool.rows());
-    }
+fn addresses(report: &ClusterReport) -> Markup {
+    section("Addresses", &["address", "node", "interface", "connections#", "standby"], report.pool().rows())
 }
 
-fn figures(page: &mut String, report: &ClusterReport) {
+fn figures(report: &ClusterReport) -> Markup {
     let held = &report.table;
-    page.push_str("<h2>Lease table</h2>\n<dl>\n");
-    for (name, value) in [
+    let figures = [
         ("Leases", held.leases),
         ("Breaks in flight", held.breaks_in_flight),
         ("Opens that wait", held.parked_opens),
@@ -176,34 +173,27 @@ fn figures(page: &mut String, report: &ClusterReport) {
         ("Files", held.files),
         ("Clients", held.clients),
         ("SMB servers", held.servers),
-    ] {
-        writeln!(page, "<div><dt>{name}</dt><dd>{value}</dd></div>").expect("writing to a string");
+    ];
+    html! {
+        h2 { "Lease table" }
+        dl { @for (name, value) in figures { div { dt { (name) } dd { (value) } } } }
     }
-    page.push_str("</dl>\n");
 }
 
 /// How long grants took lately.
-fn grants(page: &mut String, samples: &[Sample]) {
-    if samples.iter().any(|sample| sample.rate > 0.0) {
-        let lines = &[Line { name: "now", values: samples.iter().map(|sample| sample.mean.as_secs_f64() * 1000.0).collect() }];
-        page.push_str("<h2>Grants through this node</h2>\n");
-        Chart {
-            title: "Mean time of an open",
-            lines,
-            every: SAMPLE_EVERY,
-            minutes: 10,
-            of_bytes: false,
-            label: |millis| format!("{millis:.1} ms"),
-        }
-        .draw(page);
-    }
+fn grants(samples: &[Sample]) -> Markup {
+    let chart = Chart {
+        title: "Mean time of an open",
+        lines: &[Line { name: "now", values: samples.iter().map(|sample| sample.mean.as_secs_f64() * 1000.0).collect() }],
+        every: SAMPLE_EVERY,
+        minutes: 10,
+        of_bytes: false,
+        label: |millis| format!("{millis:.1} ms"),
+    };
+    html! { @if samples.iter().any(|sample| sample.rate > 0.0) { h2 { "Grants through this node" } (chart.figure()) } }
 }
 
-fn breaks(page: &mut String, shown: &Shown) {
-    if shown.breaks.is_empty() {
-        return;
-    }
-    page.push_str("<h2>Breaks in flight</h2>\n");
+fn breaks(shown: &Shown) -> Markup {
     let left = |lease: &LeaseInfo| match lease.breaking.and_then(|breaking| breaking.ack_by) {
         Some(ack_by) => format!(
             "{:.1} s",
@@ -216,14 +206,10 @@ fn breaks(page: &mut String, shown: &Shown) {
         let what = format!("{} → {}", lease.state, or_dash(into));
         vec![what, left(lease), lease.client.to_string()]
     });
-    table(page, &["break", "time left#", "client~"], rows);
+    section("Breaks in flight", &["break", "time left#", "client~"], rows)
 }
 
-fn servers(page: &mut String, shown: &Shown, report: Option<&ClusterReport>) {
-    if shown.servers.is_empty() {
-        return;
-    }
-    page.push_str("<h2>SMB servers</h2>\n");
+fn servers(shown: &Shown, report: Option<&ClusterReport>) -> Markup {
     let at = |server: &ServerInfo| {
         let named = server.id.to_string();
         let node = report?.members.iter().find(|member| member.attached.contains(&named))?;
@@ -234,18 +220,14 @@ fn servers(page: &mut String, shown: &Shown, report: Option<&ClusterReport>) {
         let state = if alive { "alive" } else { "gone" };
         vec![server.id.to_string(), state.to_owned(), or_dash(at(server)), server.sessions.to_string()]
     });
-    table(page, &["server", "state", "attached to", "sessions#"], rows);
+    section("SMB servers", &["server", "state", "attached to", "sessions#"], rows)
 }
 
-fn events(page: &mut String, events: &[Event]) {
+fn events(events: &[Event]) -> Markup {
     // The other kinds of event name files and people.
     let is_public =
         |event: &&Event| matches!(event.kind, EventKind::Leader | EventKind::Member | EventKind::Node | EventKind::Server);
-    let events: Vec<&Event> = events.iter().filter(is_public).collect();
-    if events.is_empty() {
-        return;
-    }
-    page.push_str("<h2>What happened</h2>\n");
-    let rows = events.iter().rev().take(EVENTS_MAX).map(|event| vec![clock(event.unix_millis()), event.text.to_string()]);
-    table(page, &["at (UTC)@", "what~"], rows);
+    let newest = events.iter().filter(is_public).rev().take(EVENTS_MAX);
+    let rows = newest.map(|event| vec![clock(event.unix_millis()), event.text.to_string()]);
+    section("What happened", &["at (UTC)@", "what~"], rows)
 }

@@ -10,14 +10,14 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use rpc::proto::v1::file_server_service_server::FileServerService as _;
 use rpc::proto::v1::management_service_server::ManagementService as _;
-use tenure_catalog::{Kind, Record, Type, key, quoted};
+use tenure_catalog::{Kind, Record, Type, key, quoted, trimmed_name};
 use tenure_common::output::Report as _;
 use tenure_common::status::drain::{check_after_drain, stays_drained, survey_until};
 use tenure_common::status::tasks::EndedSessions;
 use tenure_common::status::{ClusterReport, MemberReport, unfenced};
 use tonic::{Request, Status};
 
-use super::form::{Fields, url};
+use super::form::{Action, Fields, url};
 use super::frame::{Visit, link, success};
 use super::record_form::{field_names, shown_value};
 use super::{changes, new_share, records};
@@ -61,16 +61,19 @@ pub(super) async fn run(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Sta
 
 async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
     let (service, text, reason) = (&visit.site.service, |name| form.get(name).to_owned(), String::new());
-    Ok(Outcome::Done(match form.get("action") {
-        "add" | "set" | "remove" => return change(visit, form).await,
-        "add-member" | "remove-member" | "add-viewer" | "remove-viewer" => return change_list(visit, form).await,
-        new_share::ACTION => return Box::pin(create_share(visit, form)).await,
-        "undo" => {
+    let action = form.action().ok_or_else(|| malformed("action"))?;
+    Ok(Outcome::Done(match action {
+        Action::Add | Action::Set | Action::Remove => return change(visit, form, action).await,
+        Action::AddMember | Action::RemoveMember | Action::AddViewer | Action::RemoveViewer => {
+            return change_list(visit, form, action).await;
+        }
+        Action::CreateShare => return Box::pin(create_share(visit, form)).await,
+        Action::Undo => {
             let number = form.get("number").parse().map_err(|_| malformed("number"))?;
             let response = changes::submit(visit, form, None, number, None).await?;
             return Ok(outcome_of(visit, form, &response, format!("Undid change {number}.")));
         }
-        "take-snapshot" => {
+        Action::TakeSnapshot => {
             let taken = service.take_snapshot(Request::new(pb::TakeSnapshotRequest { share: text("share") })).await?.into_inner();
             let late = taken
                 .late
@@ -79,23 +82,23 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
             let caveats: Vec<String> = late.chain(taken.warnings).collect();
             success(&format!("Took the snapshot {} of share {}.", taken.name, quoted(&taken.share)), &caveats)
         }
-        "delete-snapshot" => {
+        Action::DeleteSnapshot => {
             let unix_seconds = Some(form.get("time").parse().map_err(|_| malformed("time"))?);
             let request = pb::DeleteShareSnapshotRequest { share: text("share"), name: text("snapshot"), reason, unix_seconds };
             service.delete_share_snapshot(Request::new(request)).await?;
             success(&format!("Deleted the snapshot {}.", quoted(form.get("snapshot"))), &[])
         }
-        "close" => {
+        Action::Close => {
             let request = pb::CloseOpenRequest { open: form.get("open").parse().map_err(|_| malformed("open"))?, reason };
             success(&format!("Closed {}.", quoted(&service.close_open(Request::new(request)).await?.into_inner().file)), &[])
         }
-        "end-sessions" => {
+        Action::EndSessions => {
             let request = pb::EndUserSessionsRequest { user: text("user"), address: text("address"), reason };
             let ended = EndedSessions::from(service.end_user_sessions(Request::new(request)).await?.into_inner());
             success(&ended.for_people(), &ended.problems)
         }
-        "drain" => return Box::pin(drain(visit, form.get("node").parse().map_err(|_| malformed("node"))?)).await,
-        "resume" => {
+        Action::Drain => return Box::pin(drain(visit, form.get("node").parse().map_err(|_| malformed("node"))?)).await,
+        Action::Resume => {
             let node: NodeId = form.get("node").parse().map_err(|_| malformed("node"))?;
             let resume = move |own: Arc<CatalogNode>| async move { own.drain_member(node, true).await };
             visit.site.node().audited((format!("ask {node} to resume"), String::new()), resume).await?;
@@ -104,7 +107,8 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
             Box::pin(survey_until(|| async { visit.site.surveyor.survey().await.ok() }, serves)).await;
             success(&format!("{node} serves again."), &[])
         }
-        _ => return Err(malformed("action")),
+        // The gate carries this one out, because a viewer may log off too.
+        Action::LogOff => return Err(malformed("action")),
     }))
 }
 
@@ -169,36 +173,34 @@ fn settings(now: &Record, form: &Fields) -> Result<Vec<pb::CatalogSetting>, Stat
     Ok(settings)
 }
 
-async fn change(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
+async fn change(visit: &Visit<'_>, form: &Fields, action: Action) -> Result<Outcome, Status> {
     let kind = [Kind::Share, Kind::User, Kind::Group].into_iter().find(|kind| kind.name() == form.get("kind"));
     let (kind, name) = (kind.ok_or_else(|| malformed("kind"))?, form.get("name"));
     let record = |settings| pb::CatalogRecord { kind: kind.name().to_owned(), name: name.to_owned(), settings };
-    let (verb, change, premise) = match form.get("action") {
-        "add" => {
-            let new = Record::new(kind, name.trim_start_matches('\u{feff}').trim());
-            // The catalog would give an existing user the new password.
-            ("Added", Change::Add(record(settings(&new, form)?)), Some(Premise::Missing(new)))
-        }
-        "set" => {
-            let present = records::named(visit, kind, name).await?;
-            ("Changed", Change::Set(record(settings(&present, form)?)), Some(Premise::Unchanged(present)))
-        }
-        _ => ("Removed", Change::Remove(record(Vec::new())), None),
+    let (verb, change, premise) = if action == Action::Add {
+        let new = Record::new(kind, trimmed_name(name));
+        // The catalog would give an existing user the new password.
+        ("Added", Change::Add(record(settings(&new, form)?)), Some(Premise::Missing(new)))
+    } else if action == Action::Set {
+        let present = records::named(visit, kind, name).await?;
+        ("Changed", Change::Set(record(settings(&present, form)?)), Some(Premise::Unchanged(present)))
+    } else {
+        ("Removed", Change::Remove(record(Vec::new())), None)
     };
     let mut response = changes::submit(visit, form, Some(change), 0, premise).await?;
-    if kind == Kind::Share && form.get("action") == "add" && response.awaits_consent == 0 {
+    if kind == Kind::Share && action == Action::Add && response.awaits_consent == 0 {
         unfenced::warn(&visit.site.node().others, name, &mut response.outcome.get_or_insert_default().warnings).await;
     }
     Ok(outcome_of(visit, form, &response, format!("{verb} the {} {}.", kind.name(), quoted(name))))
 }
 
 /// Adds or removes one member of a group, or one viewer.
-async fn change_list(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
+async fn change_list(visit: &Visit<'_>, form: &Fields, action: Action) -> Result<Outcome, Status> {
     let (account, group) = (form.get("account").trim(), form.get("group"));
     let (verb, sign, preposition) =
-        if form.get("action").starts_with("add") { ("Added", '+', "to") } else { ("Removed", '-', "from") };
+        if matches!(action, Action::AddMember | Action::AddViewer) { ("Added", '+', "to") } else { ("Removed", '-', "from") };
     // The users store their groups, and the group administrators needs no record of its own.
-    let (kind, name, key, item, list) = if form.get("action").ends_with("member") {
+    let (kind, name, key, item, list) = if matches!(action, Action::AddMember | Action::RemoveMember) {
         (Kind::User, account, "groups", group, format!("the group {}", quoted(group)))
     } else {
         (Kind::Server, "", key::VIEWERS.name, account, "the viewers".to_owned())

@@ -8,9 +8,9 @@ use tenure_catalog::quoted;
 use tenure_common::output::{clock, count};
 use tonic::{Request, Status};
 
-use super::form::Fields;
+use super::form::{Action, Fields};
 use super::frame::{Visit, hidden, text, warnings};
-use super::listing::{Listing, Row};
+use super::listing::{Cell, Listing, Row};
 use super::record_form::{PASSWORD_FIELDS, password_inputs};
 use crate::catalog::{ChangeOptions, Premise};
 
@@ -97,14 +97,19 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Markup, Status> {
             .then(|| format!("And {} more. The search does not cover them: see the audit log", count(unshown, "record")));
         let what = change.differences.iter().cloned().chain(rest).collect::<Vec<_>>().join(". ");
         Row {
-            texts: vec![change.number.to_string(), clock(change.unix_seconds * 1000), change.who.clone(), what],
+            cells: vec![
+                Cell::number(change.number),
+                clock(change.unix_seconds * 1000).into(),
+                change.who.clone().into(),
+                what.into(),
+            ],
             url: None,
             item: change,
         }
     };
     let undo_button = |change: &pb::PastChange| {
         if change.irreversible.is_empty() {
-            visit.button("Undo", "undo", &[("number", &change.number.to_string()), (ASKS_FIRST, ALWAYS)])
+            visit.button("Undo", Action::Undo, &[("number", &change.number.to_string()), (ASKS_FIRST, ALWAYS)])
         } else {
             html! { span.small { "Cannot be undone: " (text(&change.irreversible)) } }
         }

@@ -1,17 +1,20 @@
 //! The pages of sessions and of open files.
 
+use std::time::Duration;
+
 use lease::Catalog;
 use maud::{Markup, html};
 use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 use tenure_catalog::{Kind, Record, key};
-use tenure_common::status::sessions::{self, SessionsReport};
+use tenure_common::output::roughly;
+use tenure_common::status::sessions::{self, SessionReport, SessionsReport};
 use tenure_common::status::tasks::OpenFile;
 use tonic::Status;
 
-use super::form::url;
+use super::form::{Action, url};
 use super::frame::{Visit, failure, warnings};
-use super::listing::{Listing, Row};
+use super::listing::{Cell, Listing, Row};
 
 pub(super) const LOSES_CACHE: &str = "Changes that the client has only cached are lost.";
 /// The search looks through so many sessions.
@@ -32,24 +35,27 @@ pub(super) fn missing_sessions(report: &SessionsReport) -> Markup {
 
 pub(super) async fn session_list(visit: &Visit<'_>, node: Option<&str>) -> Result<Markup, Status> {
     let report = sessions_at(visit, node).await?;
-    let row = |row: Vec<String>| {
-        let [user, address, node, shares, dialect, _signing, _cipher, opens, age] = row.try_into().ok()?;
+    let row = |session: SessionReport| {
+        let SessionReport { user, address, node, shares, dialect, opens, age_seconds, .. } = session;
         // An NFS client is a machine that many users share, and a guest has no name.
         let ending = (!dialect.starts_with("NFS") && !user.is_empty()).then(|| (user.clone(), address.clone()));
         let url = (!user.is_empty()).then(|| url("/files", &[("user", &user)]));
-        Some(Row { texts: vec![user, address, node, shares, dialect, opens, age], url, item: ending })
+        let mut cells = Vec::from([user, address, node, shares.join(", "), dialect].map(Cell::from));
+        cells.push(Cell::number(opens));
+        cells.push(Cell::amount(age_seconds, roughly(Duration::from_secs(age_seconds))));
+        Row { cells, url, item: ending }
     };
     let end_button = |ending: &Option<(String, String)>| {
         let Some((user, address)) = ending else { return html! {} };
         let consequence = format!("This ends all sessions of this user from this machine. {LOSES_CACHE}");
-        visit.guarded_button("End", &consequence, "end-sessions", &[("user", user), ("address", address)])
+        visit.guarded_button("End", &consequence, Action::EndSessions, &[("user", user), ("address", address)])
     };
     let listing = Listing {
         columns: &["user~", "address", "node", "shares~", "dialect", "opens#", "for#", ""],
         noun: "session",
         search: &[("find", "User, address or share")],
     };
-    Ok(html! { (missing_sessions(&report)) (listing.show(visit, report.rows().filter_map(row).collect(), end_button)) })
+    Ok(html! { (missing_sessions(&report)) (listing.show(visit, report.sessions.into_iter().map(row).collect(), end_button)) })
 }
 
 pub(super) async fn sessions(visit: &Visit<'_>) -> Result<Markup, Status> {
@@ -82,9 +88,10 @@ pub(super) async fn open_files(visit: &Visit<'_>) -> Markup {
         // The file comes first, and the open's id last.
         let last = texts.len() - 1;
         texts.swap(0, last);
-        Row { url: Some(url("/why", &[("path", &path_for_clients(&catalog, &texts[0]))])), texts, item }
+        let url = Some(url("/why", &[("path", &path_for_clients(&catalog, &texts[0]))]));
+        Row { cells: texts.into_iter().map(Cell::from).collect(), url, item }
     };
-    let close_button = |open: &u64| visit.guarded_button("Close", LOSES_CACHE, "close", &[("open", &open.to_string())]);
+    let close_button = |open: &u64| visit.guarded_button("Close", LOSES_CACHE, Action::Close, &[("open", &open.to_string())]);
     let listing = Listing {
         columns: &["file~", "user~", "address", "node", "protocol", "access", "open", ""],
         noun: "open file",

@@ -4,6 +4,28 @@ use std::collections::BTreeMap;
 
 use sha2::{Digest as _, Sha256};
 
+/// What a form asks for. Its field `action` has the name, as in `add-member`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub(super) enum Action {
+    Add,
+    Set,
+    Remove,
+    AddMember,
+    RemoveMember,
+    AddViewer,
+    RemoveViewer,
+    CreateShare,
+    Undo,
+    TakeSnapshot,
+    DeleteSnapshot,
+    Close,
+    EndSessions,
+    Drain,
+    Resume,
+    LogOff,
+}
+
 /// Of two fields with one name the later counts, so a checked box overrides the hidden field before
 /// it.
 #[derive(Default)]
@@ -25,6 +47,11 @@ impl Fields {
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.values.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    /// None if the form names no action, or an unknown one.
+    pub(super) fn action(&self) -> Option<Action> {
+        self.get("action").parse().ok()
     }
 
     /// Empty if the field is missing.

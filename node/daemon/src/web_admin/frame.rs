@@ -1,12 +1,11 @@
 //! The frame of all pages, and the parts that several pages have. The templates escape all text.
 
 use identity::auth::PageRole;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Markup, html};
 use tenure_common::output::printable;
-use tenure_common::status::ClusterReport;
 
 use super::Site;
-use super::form::{Fields, url};
+use super::form::{Action, Fields, url};
 use super::logons::Logon;
 use crate::web::page;
 
@@ -61,16 +60,7 @@ pub(super) fn table_with_titles(
     if rows.peek().is_none() {
         return html! { p { (if_empty) } };
     }
-    let mut markup = String::new();
-    let rows = rows.map(|row| row.into_iter().map(Markup::into_string).collect());
-    page::table_with_headings(&mut markup, columns, |title| heading(title).into_string(), rows);
-    PreEscaped(markup)
-}
-
-pub(super) fn notices(report: &ClusterReport) -> Markup {
-    let mut markup = String::new();
-    page::notices(&mut markup, report.health.notices());
-    PreEscaped(markup)
+    page::table(columns, heading, rows)
 }
 
 pub(super) fn link(url: &str, label: &str) -> Markup {
@@ -150,21 +140,21 @@ impl Visit<'_> {
     }
 
     /// The refused form, if it has this action.
-    pub(super) fn refused_form(&self, action: &str) -> Option<&Fields> {
-        self.refused.filter(|form| form.get("action") == action)
+    pub(super) fn refused_form(&self, action: Action) -> Option<&Fields> {
+        self.refused.filter(|form| form.action() == Some(action))
     }
 
     /// The hidden fields that every form needs.
-    pub(super) fn form_fields(&self, action: &str) -> Markup {
+    pub(super) fn form_fields(&self, action: Action) -> Markup {
         html! {
-            (hidden("action", action))
+            (hidden("action", action.into()))
             (hidden("token", &self.logon.form_token()))
             (hidden("random", &rand::random::<u64>().to_string()))
         }
     }
 
     /// A button that sends an action with these fields.
-    pub(super) fn button(&self, label: &str, action: &str, fields: &[(&str, &str)]) -> Markup {
+    pub(super) fn button(&self, label: &str, action: Action, fields: &[(&str, &str)]) -> Markup {
         html! {
             @if self.may_change() {
                 form method="post" {
@@ -177,7 +167,7 @@ impl Visit<'_> {
     }
 
     /// A [button](Visit::button) that first shows its consequence and asks to confirm.
-    pub(super) fn guarded_button(&self, label: &str, consequence: &str, action: &str, fields: &[(&str, &str)]) -> Markup {
+    pub(super) fn guarded_button(&self, label: &str, consequence: &str, action: Action, fields: &[(&str, &str)]) -> Markup {
         html! {
             @if self.may_change() {
                 details.guard {
@@ -197,7 +187,7 @@ impl Visit<'_> {
             header {
                 strong { (config.cluster) }
                 span.small { (text(&self.logon.name)) @if !self.may_change() { ", who can only read," } " through " (config.node) }
-                form method="post" { (self.form_fields("log-off")) button { "Log off" } }
+                form method="post" { (self.form_fields(Action::LogOff)) button { "Log off" } }
             }
             nav {
                 @for (path, label) in TABS {

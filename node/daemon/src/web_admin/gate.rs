@@ -4,19 +4,25 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::Request;
+use axum::Router;
+use axum::extract::{Request, State};
 use axum::http::header::{
-    CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST, LOCATION, ORIGIN, REFERRER_POLICY, REFRESH, SET_COOKIE,
+    CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST, ORIGIN, REFERRER_POLICY, REFRESH, SET_COOKIE,
     X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, Method, StatusCode};
-use axum::response::{IntoResponse as _, Response};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::{MethodRouter, get};
+use cookie::{Cookie, CookieBuilder, SameSite};
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use maud::{Markup, html};
 use tenure_catalog::{Kind, printable};
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
-use super::form::Fields;
+use super::form::{Action, Fields};
 use super::frame::{Page, Visit, document, failure, logon_page};
 use super::{Site, actions, changes, clients, members, nodes, overview, records, traffic, why};
 use crate::http::SENT_WITHIN;
@@ -25,9 +31,7 @@ use crate::http::SENT_WITHIN;
 const POLICY: &str =
     "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 /// The prefix makes browsers refuse such a cookie from any other host, and over plain HTTP.
-const COOKIE_START: &str = "__Host-tenure=";
-/// With `Lax`, a link from another site finds the logon. A GET changes nothing.
-const COOKIE_RULES: &str = "Path=/; Secure; HttpOnly; SameSite=Lax";
+const COOKIE_NAME: &str = "__Host-tenure";
 /// A program may post all members of a group, twice.
 const FORM_BYTES_MAX: usize = 16 << 20;
 /// Whoever may change nothing has only two small forms, to log on and to log off.
@@ -39,14 +43,66 @@ const ACTION_WITHIN: Duration = Duration::from_secs(120);
 /// How long a browser waits before it asks again at an address that moves to another node.
 const ADDRESS_MOVES_SECONDS: u32 = 5;
 
-pub(super) async fn answer(site: Arc<Site>, peer: SocketAddr, request: Request) -> Response {
-    let is_reading = request.method() == Method::GET;
-    let response = Box::pin(admit(&site, peer, request)).await.unwrap_or_else(|status| {
-        let page = document("Tenure", &html! { main { (failure(status.message())) p { a href="/" { "To the overview" } } } });
-        // An election ends within seconds, and the browser then gets its page without a click.
-        let retry = (is_reading && status.code() == Code::Unavailable).then_some([(REFRESH, "3")]);
-        (retry, shown(code_of(&status), page)).into_response()
-    });
+/// One browser's connection to the site.
+#[derive(Clone)]
+struct Connection {
+    site: Arc<Site>,
+    peer: SocketAddr,
+}
+
+/// Makes the content of one page.
+type MakePage = for<'a> fn(&'a Visit<'a>) -> BoxFuture<'a, Result<Page, Status>>;
+
+pub(super) fn routes(site: Arc<Site>, peer: SocketAddr) -> Router {
+    let style = || async { ([(CONTENT_TYPE, "text/css; charset=utf-8")], crate::web::style() + include_str!("style.css")) };
+    Router::new()
+        .route("/style.css", get(style))
+        .route("/favicon.ico", get(StatusCode::NO_CONTENT))
+        .route("/logon", get(|| async { shown(StatusCode::OK, logon_page(&html! {}, "")) }).post(log_on))
+        .route("/", behind_logon(|visit| boxed(overview::page(visit))))
+        .route("/nodes", behind_logon(|visit| boxed(nodes::page(visit))))
+        .route("/shares", behind_logon(|visit| boxed(records::page(visit, Kind::Share))))
+        .route("/users", behind_logon(|visit| boxed(records::page(visit, Kind::User))))
+        .route("/groups", behind_logon(|visit| boxed(records::page(visit, Kind::Group))))
+        .route("/sessions", behind_logon(|visit| boxed(clients::sessions(visit))))
+        .route("/files", behind_logon(|visit| boxed(clients::open_files(visit).map(Ok))))
+        .route("/why", behind_logon(|visit| boxed(why::page(visit).map(Ok))))
+        .route("/traffic", behind_logon(|visit| boxed(traffic::page(visit))))
+        .route("/changes", behind_logon(|visit| boxed(changes::page(visit))))
+        .route("/roles", behind_logon(|visit| boxed(members::roles_page(visit))))
+        .fallback(behind_logon(|_| Box::pin(async { Err(Status::not_found("There is no such page.")) })))
+        // A layer covers only the routes above it.
+        .layer(from_fn_with_state(peer, guard))
+        .with_state(Connection { site, peer })
+}
+
+fn boxed<'a>(page: impl Future<Output = Result<impl Into<Page>, Status>> + Send + 'a) -> BoxFuture<'a, Result<Page, Status>> {
+    Box::pin(page.map(|made| made.map(Into::into)))
+}
+
+/// Shows a page to a user who is logged on, and carries out the forms that are sent to it.
+fn behind_logon(make_page: MakePage) -> MethodRouter<Connection> {
+    let handler = move |State(connection): State<Connection>, request: Request| async move {
+        let is_reading = request.method() == Method::GET;
+        Box::pin(admit(&connection, request, make_page)).await.unwrap_or_else(|status| {
+            // An election ends within seconds, and the browser then gets its page without a click.
+            let retry = if is_reading && status.code() == Code::Unavailable { Some([(REFRESH, "3")]) } else { None };
+            (retry, refusal(&status)).into_response()
+        })
+    };
+    get(handler).post(handler)
+}
+
+/// Refuses the forms of other sites before their bodies are read, and gives each answer the headers
+/// that protect it.
+async fn guard(State(peer): State<SocketAddr>, request: Request, next: Next) -> impl IntoResponse {
+    let response = if request.method() == Method::POST
+        && let Err(why) = check_origin(request.headers())
+    {
+        refusal(&refuse_foreign(peer, &why))
+    } else {
+        next.run(request).await
+    };
     // With `no-referrer`, browsers would leave out the origin of the pages' own forms too.
     let headers = [
         (CONTENT_SECURITY_POLICY, POLICY),
@@ -54,7 +110,13 @@ pub(super) async fn answer(site: Arc<Site>, peer: SocketAddr, request: Request) 
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (REFERRER_POLICY, "same-origin"),
     ];
-    (headers, response).into_response()
+    (headers, response)
+}
+
+/// A page without the frame, which says why a request has failed.
+fn refusal(status: &Status) -> Response {
+    let page = document("Tenure", &html! { main { (failure(status.message())) p { a href="/" { "To the overview" } } } });
+    shown(code_of(status), page)
 }
 
 fn shown(status: StatusCode, page: Markup) -> Response {
@@ -101,13 +163,18 @@ fn check_origin(headers: &HeaderMap) -> Result<(), String> {
 
 fn cookie_in(headers: &HeaderMap) -> Option<String> {
     // Another program on this host may have set a cookie that is not ASCII.
-    let mut cookies = headers.get_all(COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-    cookies.find_map(|cookie| Some(str::from_utf8(cookie).ok()?.trim().strip_prefix(COOKIE_START)?.to_owned()))
+    let lines = headers.get_all(COOKIE).iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
+    let own = lines.flat_map(Cookie::split_parse).flatten().find(|cookie| cookie.name() == COOKIE_NAME)?;
+    Some(own.value().to_owned())
 }
 
-fn to_overview(cookie: &str) -> Response {
-    (StatusCode::SEE_OTHER, [(LOCATION, "/".to_owned()), (SET_COOKIE, format!("{COOKIE_START}{cookie}; {COOKIE_RULES}"))])
-        .into_response()
+fn logon_cookie(value: String) -> CookieBuilder<'static> {
+    // With `Lax`, a link from another site finds the logon. A GET changes nothing.
+    Cookie::build((COOKIE_NAME, value)).path("/").secure(true).http_only(true).same_site(SameSite::Lax)
+}
+
+fn to_overview(cookie: &CookieBuilder<'_>) -> Response {
+    ([(SET_COOKIE, cookie.to_string())], Redirect::to("/")).into_response()
 }
 
 fn refuse_foreign(peer: SocketAddr, why: &str) -> Status {
@@ -128,36 +195,24 @@ async fn form_in(request: Request, bytes_max: usize) -> Result<Fields, Status> {
     }
 }
 
-async fn admit(site: &Site, peer: SocketAddr, request: Request) -> Result<Response, Status> {
-    let (uri, is_form) = (request.uri().clone(), request.method() == Method::POST);
-    if !is_form && ![Method::GET, Method::HEAD].contains(request.method()) {
-        return Ok(StatusCode::METHOD_NOT_ALLOWED.into_response());
-    }
-    if is_form {
-        check_origin(request.headers()).map_err(|why| refuse_foreign(peer, &why))?;
-    }
-    match uri.path() {
-        "/style.css" => {
-            let style = crate::web::style() + include_str!("style.css");
-            return Ok(([(CONTENT_TYPE, "text/css; charset=utf-8")], style).into_response());
-        }
-        "/favicon.ico" => return Ok(StatusCode::NO_CONTENT.into_response()),
-        "/logon" if is_form => return Ok(log_on(site, peer, &form_in(request, SMALL_FORM_BYTES_MAX).await?).await),
-        "/logon" => return Ok(shown(StatusCode::OK, logon_page(&html! {}, ""))),
-        _ => {}
-    }
+/// Checks the logon, and for a form also its size, its token and the user's role.
+async fn admit(connection: &Connection, request: Request, make_page: MakePage) -> Result<Response, Status> {
+    let site = &connection.site;
+    let peer = connection.peer;
+    let uri = request.uri().clone();
+    let is_form = request.method() == Method::POST;
     let logon = match cookie_in(request.headers()) {
         Some(cookie) => site.logon_of(&cookie).await?,
         None => None,
     };
     let Some(logon) = logon else {
         let ended = || shown(StatusCode::FORBIDDEN, logon_page(&failure("Your logon has ended, so nothing was changed."), ""));
-        return Ok(if is_form { ended() } else { (StatusCode::SEE_OTHER, [(LOCATION, "/logon")]).into_response() });
+        return Ok(if is_form { ended() } else { Redirect::to("/logon").into_response() });
     };
     let query = &Fields::parse(uri.query().unwrap_or_default().as_bytes());
     let visit = Visit { site, logon: &logon, path: uri.path(), query, refused: None };
     if !is_form {
-        let (code, page) = match page_of(&visit).await {
+        let (code, page) = match make_page(&visit).await {
             Ok(page) => (StatusCode::OK, page),
             Err(status) => (code_of(&status), failure(status.message()).into()),
         };
@@ -167,24 +222,29 @@ async fn admit(site: &Site, peer: SocketAddr, request: Request) -> Result<Respon
     let form = form_in(request, bytes_max).await?;
     if !logon.has_form_token(form.get("token")) {
         return Err(refuse_foreign(peer, "it lacks the logon's token"));
-    } else if form.get("action") == "log-off" {
-        return site.log_off(peer, &logon).await.map(|()| to_overview("; Max-Age=0"));
+    } else if form.action() == Some(Action::LogOff) {
+        site.log_off(peer, &logon).await?;
+        return Ok(to_overview(&logon_cookie(String::new()).removal()));
     } else if !visit.may_change() {
         tracing::warn!(target: "audit", from = %peer, who = logon.name, "a viewer's form was refused");
         return Err(Status::permission_denied("You can only read these pages. Nothing was changed."));
     }
-    Ok(rpc::as_administrator(&logon.name, peer, Box::pin(act(visit, &form))).await)
+    Ok(rpc::as_administrator(&logon.name, peer, Box::pin(act(visit, &form, make_page))).await)
 }
 
-async fn log_on(site: &Site, peer: SocketAddr, form: &Fields) -> Response {
+async fn log_on(State(Connection { site, peer }): State<Connection>, request: Request) -> Response {
+    let form = match form_in(request, SMALL_FORM_BYTES_MAX).await {
+        Ok(form) => form,
+        Err(status) => return refusal(&status),
+    };
     match site.log_on(peer, form.get("user"), form.get("password")).await {
-        Ok(cookie) => to_overview(&cookie),
+        Ok(cookie) => to_overview(&logon_cookie(cookie)),
         Err(status) => shown(code_of(&status), logon_page(&failure(status.message()), form.get("user"))),
     }
 }
 
 /// Carries out a form, and shows its page again with the result.
-async fn act<'a>(mut visit: Visit<'a>, form: &'a Fields) -> Response {
+async fn act<'a>(mut visit: Visit<'a>, form: &'a Fields, make_page: MakePage) -> Response {
     let done = timeout(ACTION_WITHIN, actions::run(&visit, form)).await;
     let no_query = Fields::default();
     let (code, message) = match done.unwrap_or_else(|_| Err(Status::deadline_exceeded("the cluster is still working on it"))) {
@@ -207,28 +267,12 @@ async fn act<'a>(mut visit: Visit<'a>, form: &'a Fields) -> Response {
         }
     };
     // A removed record has no page any more, so the list takes its place.
-    let visit = if code == StatusCode::OK && form.get("action") == "remove" { Visit { query: &no_query, ..visit } } else { visit };
-    let mut page = page_of(&visit).await.unwrap_or_else(|status| failure(status.message()).into());
+    let visit =
+        if code == StatusCode::OK && form.action() == Some(Action::Remove) { Visit { query: &no_query, ..visit } } else { visit };
+    let mut page = make_page(&visit).await.unwrap_or_else(|status| failure(status.message()).into());
     if code != StatusCode::OK {
         // The administrator needs time to read the refusal.
         page.refresh_seconds = None;
     }
     framed(&visit, code, &message, &page)
-}
-
-async fn page_of(visit: &Visit<'_>) -> Result<Page, Status> {
-    Ok(match visit.path {
-        "/" => Box::pin(overview::page(visit)).await?.into(),
-        "/nodes" => Box::pin(nodes::page(visit)).await?,
-        "/shares" => Box::pin(records::page(visit, Kind::Share)).await?.into(),
-        "/users" => Box::pin(records::page(visit, Kind::User)).await?.into(),
-        "/groups" => Box::pin(records::page(visit, Kind::Group)).await?.into(),
-        "/sessions" => Box::pin(clients::sessions(visit)).await?.into(),
-        "/files" => Box::pin(clients::open_files(visit)).await.into(),
-        "/why" => Box::pin(why::page(visit)).await.into(),
-        "/traffic" => Box::pin(traffic::page(visit)).await?,
-        "/changes" => Box::pin(changes::page(visit)).await?.into(),
-        "/roles" => Box::pin(members::roles_page(visit)).await?.into(),
-        _ => return Err(Status::not_found("There is no such page.")),
-    })
 }

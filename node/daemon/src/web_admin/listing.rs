@@ -2,6 +2,7 @@
 
 use lease::case::fold;
 use maud::{Markup, html};
+use tenure_common::output::size;
 
 use super::frame::{Visit, hidden, link, table_with_titles, text};
 use crate::web::page::title_of;
@@ -22,22 +23,38 @@ pub(super) struct Listing<'a> {
 
 /// One row, with the data from which its buttons are made if the page shows it.
 pub(super) struct Row<T> {
-    pub(super) texts: Vec<String>,
+    pub(super) cells: Vec<Cell>,
     /// Where the first cell leads.
     pub(super) url: Option<String>,
     pub(super) item: T,
 }
 
-/// The amount in a cell such as `1.5 MiB`, `3 min` or `20/s`, in millionths of its basic unit.
-/// None for a dash.
-#[expect(clippy::cast_possible_truncation, reason = "the result only orders rows")]
-fn amount(cell: &str) -> Option<i128> {
-    let cell = cell.strip_suffix("/s").unwrap_or(cell);
-    let (number, unit) = cell.split_once(' ').unwrap_or((cell, ""));
-    let of_bytes = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"].into_iter().zip((0..).map(|power| 1024_f64.powi(power)));
-    let of_time = [("ms", 0.001), ("min", 60.0), ("h", 3600.0), ("days", 86_400.0)];
-    let factor = of_bytes.chain(of_time).find(|(name, _)| *name == unit).map_or(1.0, |(_, factor)| factor);
-    Some((number.parse::<f64>().ok()? * factor * 1e6) as i128)
+#[derive(Default)]
+pub(super) struct Cell {
+    text: String,
+    /// What a column of numbers is sorted by. Cells without it come first.
+    amount: Option<u64>,
+}
+
+impl Cell {
+    /// A text such as `1.5 MiB`, with the amount that it stands for.
+    pub(super) fn amount(amount: u64, text: String) -> Cell {
+        Cell { text, amount: Some(amount) }
+    }
+
+    pub(super) fn number(number: u64) -> Cell {
+        Cell::amount(number, number.to_string())
+    }
+
+    pub(super) fn bytes(bytes: u64) -> Cell {
+        Cell::amount(bytes, size(Some(bytes)))
+    }
+}
+
+impl From<String> for Cell {
+    fn from(text: String) -> Cell {
+        Cell { text, amount: None }
+    }
 }
 
 impl Listing<'_> {
@@ -49,13 +66,13 @@ impl Listing<'_> {
     fn arrange<T>(&self, visit: &Visit<'_>, rows: &mut Vec<Row<T>>) {
         let wanted = fold(visit.query.get("find").trim());
         if !wanted.is_empty() {
-            rows.retain(|row| row.texts.iter().any(|cell| fold(cell).contains(&wanted)));
+            rows.retain(|row| row.cells.iter().any(|cell| fold(&cell.text).contains(&wanted)));
         }
         if let Some(column) = self.titles().position(|title| title == visit.query.get("sort")) {
             if self.columns[column].ends_with('#') {
-                rows.sort_by_cached_key(|row| amount(&row.texts[column]));
+                rows.sort_by_key(|row| row.cells[column].amount);
             } else {
-                rows.sort_by_cached_key(|row| fold(&row.texts[column]));
+                rows.sort_by_cached_key(|row| fold(&row.cells[column].text));
             }
         }
         if visit.query.get("order") == DESCENDING {
@@ -72,9 +89,9 @@ impl Listing<'_> {
         let first = (page - 1) * ROWS_PER_PAGE;
         let shown = &rows[first..rows.len().min(first + ROWS_PER_PAGE)];
         let cells = |row: &Row<T>| {
-            let mut cells: Vec<Markup> = row.texts.iter().map(|cell| text(cell)).collect();
+            let mut cells: Vec<Markup> = row.cells.iter().map(|cell| text(&cell.text)).collect();
             if let Some(url) = &row.url {
-                cells[0] = link(url, &row.texts[0]);
+                cells[0] = link(url, &row.cells[0].text);
             }
             cells.push(buttons(&row.item));
             cells
@@ -126,18 +143,6 @@ fn sort_link(visit: &Visit<'_>, title: &str) -> Markup {
         @if !title.is_empty() {
             a href=(visit.url_with(&[("sort", title), ("order", order), ("page", "")])) { (title) }
             @if is_sorted { @if is_descending { "\u{a0}↓" } @else { "\u{a0}↑" } }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn amounts_sort_by_their_units() {
-        for ascending in
-            [["-", "900 B", "1.5 KiB", "2 MiB"], ["0.1 ms", "0.2 ms", "119 s", "2 min"], ["2/s", "10/s", "1 KiB/s", "1 GiB/s"]]
-        {
-            assert!(ascending.map(super::amount).is_sorted_by(|one, other| one < other), "{ascending:?}");
         }
     }
 }

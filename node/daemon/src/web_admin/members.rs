@@ -6,13 +6,13 @@ use tenure_catalog::{ADMINISTRATORS, Kind, Record, key};
 use tonic::Status;
 
 use super::changes::ASKS_FIRST;
-use super::form::url;
+use super::form::{Action, url};
 use super::frame::{Visit, hidden, link, table, text};
 use super::listing::{Listing, Row};
 use super::records;
 
 /// A form with one field, whose name is `account`.
-fn add_form(visit: &Visit<'_>, action: &str, group: &str, [label, button]: [&str; 2]) -> Markup {
+fn add_form(visit: &Visit<'_>, action: Action, group: &str, [label, button]: [&str; 2]) -> Markup {
     let typed = visit.refused_form(action).map_or("", |form| form.get("account"));
     html! {
         @if visit.may_change() {
@@ -27,24 +27,24 @@ fn add_form(visit: &Visit<'_>, action: &str, group: &str, [label, button]: [&str
     }
 }
 
-fn remove_button(visit: &Visit<'_>, action: &str, group: &str, account: &str) -> Markup {
+fn remove_button(visit: &Visit<'_>, action: Action, group: &str, account: &str) -> Markup {
     visit.button("Remove", action, &[("group", group), ("account", account), (ASKS_FIRST, "1")])
 }
 
 /// Lists users, each with the group's name as that user's record has it.
 fn listed<'a>(visit: &Visit<'_>, members: impl Iterator<Item = (&'a str, &'a str)>) -> Markup {
     let row = |(user, group): (&'a str, &'a str)| Row {
-        texts: vec![user.to_owned()],
+        cells: vec![user.to_owned().into()],
         url: Some(url("/users", &[("name", user)])),
         item: (user, group),
     };
     let listing = Listing { columns: &["user~", ""], noun: "member", search: &[("find", "Member's name")] };
-    listing.show(visit, members.map(row).collect(), |(user, group)| remove_button(visit, "remove-member", group, user))
+    listing.show(visit, members.map(row).collect(), |(user, group)| remove_button(visit, Action::RemoveMember, group, user))
 }
 
 pub(super) fn of_group(visit: &Visit<'_>, group: &Record) -> Markup {
     html! {
-        (add_form(visit, "add-member", &group.name, ["User to add", "Add member"]))
+        (add_form(visit, Action::AddMember, &group.name, ["User to add", "Add member"]))
         (listed(visit, group.list("members").iter().map(|user| (user.as_str(), group.name.as_str()))))
     }
 }
@@ -64,7 +64,7 @@ pub(super) async fn roles_page(visit: &Visit<'_>) -> Result<Markup, Status> {
             .into_iter()
             .find(|(kind, _)| Record::find(&catalog, *kind, viewer).is_some());
         let name = page.map_or_else(|| text(viewer), |(_, path)| link(&url(path, &[("name", viewer)]), viewer));
-        vec![name, remove_button(visit, "remove-viewer", "", viewer)]
+        vec![name, remove_button(visit, Action::RemoveViewer, "", viewer)]
     };
     Ok(html! {
         h1 { "Roles" }
@@ -73,11 +73,11 @@ pub(super) async fn roles_page(visit: &Visit<'_>) -> Result<Markup, Status> {
         @if let Some(of_domain) = domain.as_ref().map(|domain| domain.list("administrators")) {
             p { "So can the domain's own administrators" @for name in of_domain { ", and " (text(name)) } "." }
         }
-        (add_form(visit, "add-member", name, ["User to add", "Add administrator"]))
+        (add_form(visit, Action::AddMember, name, ["User to add", "Add administrator"]))
         (listed(visit, administrators))
         h2 { "Viewers" }
         p { "They can read every page, and so learn the names and permissions of files. They can change nothing, and read no file's content." }
-        (add_form(visit, "add-viewer", "", [r"User or group, as support or EXAMPLE\support", "Add viewer"]))
+        (add_form(visit, Action::AddViewer, "", [r"User or group, as support or EXAMPLE\support", "Add viewer"]))
         (table(&["user or group~", ""], server.list(key::VIEWERS).iter().map(viewer_row), "There is no viewer."))
     })
 }

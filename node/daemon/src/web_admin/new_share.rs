@@ -8,17 +8,17 @@ use tenure_catalog::{Kind, Purpose};
 use tonic::Status;
 
 use super::changes::ASKS_FIRST;
+use super::form::Action;
 use super::frame::{Visit, hidden, text};
 use super::records;
 
-pub(super) const ACTION: &str = "create-share";
 /// The groups that the form suggests. An administrator can type any other.
 const SUGGESTED_GROUPS_MAX: usize = 1000;
 
 pub(super) async fn form(visit: &Visit<'_>) -> Result<Markup, Status> {
     let groups = records::all(visit, Kind::Group).await?;
     let parents = visit.site.node().parents_for_shares();
-    let refused = visit.refused_form(ACTION);
+    let refused = visit.refused_form(Action::CreateShare);
     let typed = |name: &str| refused.map_or("", |form| form.get(name));
     let default_parent = parents.default.as_deref().and_then(Path::to_str).unwrap_or_default();
     let parent = refused.map_or(default_parent, |form| form.get("parent"));
@@ -26,7 +26,7 @@ pub(super) async fn form(visit: &Visit<'_>) -> Result<Markup, Status> {
     let field = |name: &str, label: &str, help: &str| html! { label { span { (label) } input name=(name) value=(typed(name)); small { (help) } } };
     Ok(html! {
         form.record method="post" action=(visit.path) autocomplete="off" autocapitalize="none" {
-            (visit.form_fields(ACTION))
+            (visit.form_fields(Action::CreateShare))
             (hidden(ASKS_FIRST, "1"))
             div.fields {
                 label {

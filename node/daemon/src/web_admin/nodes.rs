@@ -9,7 +9,7 @@ use tenure_common::status::{ClusterReport, MemberReport, or_dash};
 use tonic::Status;
 
 use super::clients;
-use super::form::url;
+use super::form::{Action, url};
 use super::frame::{Page, Visit, cells, link, table};
 
 /// The page of a node that is out of service loads itself again after this time.
@@ -44,9 +44,9 @@ pub(super) fn table_of<'a>(
 fn button(visit: &Visit<'_>, member: &MemberReport) -> Markup {
     let fields = [("node", member.node.as_str())];
     if member.is_drained() {
-        visit.button("Resume", "resume", &fields)
+        visit.button("Resume", Action::Resume, &fields)
     } else if member.up {
-        visit.guarded_button("Drain", "Its pool addresses move to other nodes, with their clients.", "drain", &fields)
+        visit.guarded_button("Drain", "Its pool addresses move to other nodes, with their clients.", Action::Drain, &fields)
     } else {
         html! {}
     }

@@ -5,9 +5,9 @@ use tenure_common::status::shares::ClusterShare;
 use tonic::Status;
 
 use super::form::url;
-use super::frame::{Visit, cells, link, notices, table};
+use super::frame::{Visit, cells, link, table};
 use super::nodes;
-use crate::web::page::mood;
+use crate::web::page::{mood, notices};
 
 const SHARES_SHOWN: usize = 10;
 
@@ -17,7 +17,7 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Markup, Status> {
     Ok(html! {
         h1 { "Overview" }
         p #summary class=(mood(&report)) { (report.headline()) }
-        (notices(&report))
+        (notices(&report.health.notices()))
         h2 { "Nodes" }
         (nodes::table_of(visit, &report, &clients, report.members.iter()))
         h2 { "Addresses" }

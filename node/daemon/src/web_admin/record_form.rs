@@ -5,7 +5,7 @@ use tenure_catalog::key::Flag;
 use tenure_catalog::{Kind, Record, Type};
 
 use super::changes::{ALWAYS, ASKS_FIRST};
-use super::form::{Fields, url};
+use super::form::{Action, Fields, url};
 use super::frame::{Visit, hidden};
 use super::key_help::{GROUPS, KeyGroup};
 
@@ -32,9 +32,9 @@ pub(super) fn shown_value(record: &Record, key: &'static str, of_type: Type) -> 
     Flag::of(key, of_type).map_or_else(|| record.list(key).join(", "), |flag| record.flag(&flag).to_string())
 }
 
-/// The form with the action `add` or `set`.
-pub(super) fn form(visit: &Visit<'_>, record: &Record, action: &str) -> Markup {
-    let is_new = action == "add";
+/// The form for [`Action::Add`] or [`Action::Set`].
+pub(super) fn form(visit: &Visit<'_>, record: &Record, action: Action) -> Markup {
+    let is_new = action == Action::Add;
     let refused = visit.refused_form(action);
     let is_share = record.kind == Kind::Share;
     let of_account: &[[&str; 3]] = match (record.kind == Kind::User, is_new) {

@@ -7,13 +7,12 @@ use maud::{Markup, html};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::catalog_service_server::CatalogService as _;
 use tenure_catalog::{Capacity, Kind, Record, key, quoted};
-use tenure_common::output::size;
 use tonic::{Request, Status};
 
 use super::changes::ASKS_FIRST;
-use super::form::url;
+use super::form::{Action, url};
 use super::frame::{Visit, link, text};
-use super::listing::{Listing, Row};
+use super::listing::{Cell, Listing, Row};
 use super::record_form::form;
 use super::{members, new_share, storage};
 
@@ -54,9 +53,9 @@ pub(super) async fn page(visit: &Visit<'_>, kind: Kind) -> Result<Markup, Status
     let content = if kind == Kind::Share {
         Box::pin(share_sections(visit, &record)).await
     } else if kind == Kind::User {
-        html! { (form(visit, &record, "set")) (sessions_of(visit, name)) }
+        html! { (form(visit, &record, Action::Set)) (sessions_of(visit, name)) }
     } else {
-        html! { (form(visit, &record, "set")) h2 { "Members" } (members::of_group(visit, &record)) }
+        html! { (form(visit, &record, Action::Set)) h2 { "Members" } (members::of_group(visit, &record)) }
     };
     // The plan of each removal has a risk, so the next page asks.
     let fields = [("kind", kind.name()), ("name", name), (ASKS_FIRST, "1")];
@@ -65,7 +64,7 @@ pub(super) async fn page(visit: &Visit<'_>, kind: Kind) -> Result<Markup, Status
         (content)
         @if visit.may_change() {
             h2 { "Remove" }
-            (visit.button(&format!("Remove this {}", kind.name()), "remove", &fields))
+            (visit.button(&format!("Remove this {}", kind.name()), Action::Remove, &fields))
         }
     })
 }
@@ -82,7 +81,7 @@ async fn share_sections(visit: &Visit<'_>, share: &Record) -> Markup {
         }
         (new_share::connect_table(&connect))
         h2 { "Keys" }
-        (form(visit, share, "set"))
+        (form(visit, share, Action::Set))
         (storage::sections(visit, name).await)
     }
 }
@@ -95,12 +94,12 @@ fn sessions_of(visit: &Visit<'_>, user: &str) -> Markup {
             (link(&url("/files", &[("user", user)]), "This user's open files"))
             (link(&url("/why", &[("user", user)]), "What can this user open?"))
         }
-        (visit.guarded_button("End all sessions", super::clients::LOSES_CACHE, "end-sessions", &[("user", user)]))
+        (visit.guarded_button("End all sessions", super::clients::LOSES_CACHE, Action::EndSessions, &[("user", user)]))
     }
 }
 
 /// The number of each group's members, by the group's folded name.
-fn member_counts(users: &[Record]) -> BTreeMap<String, usize> {
+fn member_counts(users: &[Record]) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
     for group in users.iter().flat_map(|user| user.list("groups")) {
         *counts.entry(fold(group)).or_default() += 1;
@@ -119,18 +118,20 @@ async fn list(visit: &Visit<'_>, kind: Kind) -> Result<Markup, Status> {
         ("Groups", &["name~", "members#", "gid#"])
     };
     let row = |record: &Record| {
-        let value = |key: &str| record.list(key).join(", ");
-        let mut texts = vec![record.name.clone()];
+        let value = |key: &str| Cell::from(record.list(key).join(", "));
+        let id = |key: &str| record.parsed(key).map(Cell::number).unwrap_or_default();
+        let mut cells = vec![record.name.clone().into()];
         if kind == Kind::Share {
-            let quota = record.parsed(key::SIZE).map(|Capacity(bytes)| size(Some(bytes))).unwrap_or_default();
-            texts.extend([value(key::PATH), value(key::ALLOW), quota, value(key::COMMENT)]);
+            let quota = record.parsed(key::SIZE).map(|Capacity(bytes)| Cell::bytes(bytes)).unwrap_or_default();
+            cells.extend([value(key::PATH), value(key::ALLOW), quota, value(key::COMMENT)]);
         } else if kind == Kind::User {
             let state = if record.flag(key::DISABLED) { "disabled" } else { "" };
-            texts.extend([value("groups"), value("uid"), state.to_owned()]);
+            cells.extend([value("groups"), id("uid"), state.to_owned().into()]);
         } else {
-            texts.extend([member_counts.get(&fold(&record.name)).unwrap_or(&0).to_string(), value("gid")]);
+            let members = member_counts.get(&fold(&record.name)).copied().unwrap_or(0);
+            cells.extend([Cell::number(members), id("gid")]);
         }
-        Row { texts, url: Some(url(visit.path, &[("name", &record.name)])), item: () }
+        Row { cells, url: Some(url(visit.path, &[("name", &record.name)])), item: () }
     };
     let rows = tokio::task::block_in_place(|| records.iter().map(row).collect());
     let listing = Listing { columns, noun: kind.name(), search: &[("find", "Text in any column")] };
@@ -139,7 +140,7 @@ async fn list(visit: &Visit<'_>, kind: Kind) -> Result<Markup, Status> {
         @if visit.may_change() {
             details.add open[visit.refused.is_some()] {
                 summary { "Add a " (kind.name()) }
-                @if kind == Kind::Share { (new_share::form(visit).await?) } @else { (form(visit, &Record::new(kind, ""), "add")) }
+                @if kind == Kind::Share { (new_share::form(visit).await?) } @else { (form(visit, &Record::new(kind, ""), Action::Add)) }
             }
         }
         (listing.show(visit, rows, |()| html! {}))

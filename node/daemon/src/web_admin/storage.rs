@@ -9,7 +9,7 @@ use tenure_common::status::tasks::{Usage, time_of};
 use tokio::time::timeout;
 use tonic::{Request, Status};
 
-use super::form::url;
+use super::form::{Action, url};
 use super::frame::{Visit, cells, link, table, text};
 use super::listing::{Listing, Row};
 
@@ -24,7 +24,7 @@ pub(super) async fn sections(visit: &Visit<'_>, share: &str) -> Markup {
         h2 { "Usage" }
         (usage)
         h2 { "Snapshots" }
-        (visit.button("Take a snapshot", "take-snapshot", &[("share", share)]))
+        (visit.button("Take a snapshot", Action::TakeSnapshot, &[("share", share)]))
         (snapshots)
     }
 }
@@ -53,11 +53,14 @@ async fn usage(visit: &Visit<'_>, share: &str) -> Result<Markup, Status> {
 async fn snapshots(visit: &Visit<'_>, share: &str) -> Result<Markup, Status> {
     let request = pb::ListShareSnapshotsRequest { share: share.to_owned() };
     let all = visit.site.service.list_share_snapshots(Request::new(request)).await?.into_inner().snapshots;
-    let row =
-        |snapshot: pb::ShareSnapshot| Row { texts: vec![time_of(&snapshot), snapshot.name.clone()], url: None, item: snapshot };
+    let row = |snapshot: pb::ShareSnapshot| Row {
+        cells: vec![time_of(&snapshot).into(), snapshot.name.clone().into()],
+        url: None,
+        item: snapshot,
+    };
     let delete_button = |snapshot: &pb::ShareSnapshot| {
         let fields = [("share", share), ("snapshot", &snapshot.name), ("time", &snapshot.unix_seconds.to_string())];
-        visit.guarded_button("Delete", "Its versions are lost for good.", "delete-snapshot", &fields)
+        visit.guarded_button("Delete", "Its versions are lost for good.", Action::DeleteSnapshot, &fields)
     };
     let listing = Listing { columns: &["taken (UTC)@", "name~", ""], noun: "snapshot", search: &[("find", "Name or date")] };
     Ok(listing.show(visit, all.into_iter().map(row).collect(), delete_button))

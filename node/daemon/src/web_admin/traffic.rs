@@ -9,13 +9,13 @@ use maud::{Markup, html};
 use raft::Consistency;
 use rpc::proto::v1 as pb;
 use tenure_catalog::Kind;
-use tenure_common::output::{bytes, size, some_of};
+use tenure_common::output::{bytes, some_of};
 use tenure_common::status::sessions::SessionsReport;
 use tonic::Status;
 
 use super::form::url;
 use super::frame::{Page, Visit, cells, link, table, text, warnings};
-use super::listing::{Listing, Row};
+use super::listing::{Cell, Listing, Row};
 use super::{clients, records};
 use crate::catalog::traffic_history::{HISTORY_SECONDS, PERIOD_SECONDS, add};
 use crate::web::chart::{Chart, Line};
@@ -196,9 +196,16 @@ fn share_list(visit: &Visit<'_>, shares: BTreeMap<String, pb::TrafficSums>) -> M
         let url = Some(url("/traffic", &[("share", &name)]));
         let waited = format!("{:.1} s", Duration::from_micros(sums.waited_micros).as_secs_f64());
         let mean = format!("{:.1} ms", mean_wait(&sums));
-        let texts =
-            vec![name, sums.requests.to_string(), size(Some(sums.read_bytes)), size(Some(sums.written_bytes)), waited, mean];
-        Row { texts, url, item: () }
+        let mean_nanos = sums.waited_micros.saturating_mul(1000) / sums.timed_requests.max(1);
+        let cells = vec![
+            name.into(),
+            Cell::number(sums.requests),
+            Cell::bytes(sums.read_bytes),
+            Cell::bytes(sums.written_bytes),
+            Cell::amount(sums.waited_micros, waited),
+            Cell::amount(mean_nanos, mean),
+        ];
+        Row { cells, url, item: () }
     };
     let listing = Listing {
         columns: &["share~", "requests#", "read#", "written#", "waited#", "for a request#"],

@@ -3,14 +3,14 @@
 mod picture;
 
 use std::cmp::Reverse;
-use std::fmt::Write as _;
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde::Serialize;
 use tenure_common::exit::Failure;
-use tenure_common::output::html::{STYLE, escaped};
+use tenure_common::output::html::STYLE;
 
 use super::figures::{Figures, SHOWN_MAX, outages};
 use super::record::{Happened, Happening, History};
@@ -30,8 +30,8 @@ pub(super) struct Page<'a> {
     pub(super) nodes: usize,
     pub(super) seed: u64,
     pub(super) took: Duration,
-    /// The results of the checks, as HTML.
-    pub(super) checks: String,
+    /// The results of the checks.
+    pub(super) checks: Markup,
     pub(super) figures: Vec<(&'static str, String)>,
     pub(super) happenings: &'a [Happening],
     pub(super) reigns: &'a [Reign],
@@ -55,8 +55,7 @@ pub(super) fn write(figures: &Figures, history: &History, reigns: &[Reign]) -> R
         waits: outages(events).map(|wait| (format!("client {}", wait.client), wait.from, wait.until)).collect(),
         breaks: events.iter().filter_map(|event| if let What::Told { at, .. } = event.what { Some(at) } else { None }).collect(),
     };
-    let mut checks = String::new();
-    violations(&mut checks, figures);
+    let checks = violations(figures);
     let (verdict, nodes, seed, took) = (figures.verdict(), figures.nodes, figures.seed, Duration::from_millis(figures.duration_ms));
     let page = Page { mood, title, verdict, nodes, seed, took, checks, figures: figures.named(), happenings, reigns, marks };
     page.write(&figures.report, &figures.history)
@@ -93,47 +92,45 @@ fn line(file: &mut impl std::io::Write, value: &impl Serialize) -> std::io::Resu
 impl Page<'_> {
     /// Writes the page. It needs neither a script nor another file, and links to the history.
     pub(super) fn write(&self, path: &Path, history: &Path) -> Result<(), Failure> {
-        let Page { mood, title, nodes, seed, checks, .. } = self;
-        let mut page = format!(
-            "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
-             <title>tenure chaos: {title}</title>\n<style>\n{STYLE}{PICTURE_STYLE}</style>\n</head>\n<body>\n\
-             <h1 class=\"{mood}\">{title}</h1>\n<p>{nodes} nodes, {took}, seed {seed}. {verdict}</p>\n{checks}",
-            took = spoken(self.took),
-            verdict = escaped(&self.verdict),
-        );
+        let history = history.file_name().unwrap_or_default().to_string_lossy();
         // The picture of a long run goes on and on.
-        let long = self.took > LONG;
-        if long {
-            list(&mut page, &self.figures);
-        }
-        page.push_str("<h2>What happened</h2>\n");
-        legend(&mut page);
-        picture::draw(&mut page, self.happenings, &self.marks, self.reigns, Moment::after(self.took));
-        if !long {
-            list(&mut page, &self.figures);
-        }
-        leaderless(&mut page, self.happenings, self.reigns);
-        writeln!(
-            page,
-            "<p class=\"small\">Every request and every answer is in <a href=\"{0}\">{0}</a>, one JSON object a line; times are microseconds.</p>\n\
-             </body>\n</html>",
-            escaped(&history.file_name().unwrap_or_default().to_string_lossy())
-        )
-        .expect("writing to a string");
-        std::fs::write(path, page).map_err(|error| cannot("write the report", &error))
+        let is_long = self.took > LONG;
+        let figures = html! {
+            h2 { "Figures" }
+            dl { @for (name, value) in &self.figures { div { dt { (name) } dd { (value) } } } }
+        };
+        let page = html! {
+            (DOCTYPE)
+            html lang="en" {
+                head {
+                    meta charset="utf-8";
+                    meta name="viewport" content="width=device-width";
+                    title { "tenure chaos: " (self.title) }
+                    style { (PreEscaped(STYLE)) (PreEscaped(PICTURE_STYLE)) }
+                }
+                body {
+                    h1 class=(self.mood) { (self.title) }
+                    p { (self.nodes) " nodes, " (spoken(self.took)) ", seed " (self.seed) ". " (self.verdict) }
+                    (self.checks)
+                    @if is_long { (figures) }
+                    h2 { "What happened" }
+                    p.legend { @for (class, meaning) in LEGEND { span { span class={ "key " (class) } {} (meaning) } " " } }
+                    (picture::draw(self.happenings, &self.marks, self.reigns, Moment::after(self.took)))
+                    @if !is_long { (figures) }
+                    (leaderless(self.happenings, self.reigns))
+                    p.small {
+                        "Every request and every answer is in " a href=(history) { (history) }
+                        ", one JSON object a line; times are microseconds."
+                    }
+                }
+            }
+        };
+        std::fs::write(path, page.into_string()).map_err(|error| cannot("write the report", &error))
     }
 }
 
 /// A run of which the figures come before the picture.
 const LONG: Duration = Duration::from_secs(180);
-
-fn list(page: &mut String, figures: &[(&str, String)]) {
-    page.push_str("<h2>Figures</h2>\n<dl>\n");
-    for (name, value) in figures {
-        writeln!(page, "<div><dt>{}</dt><dd>{}</dd></div>", escaped(name), escaped(value)).expect("writing to a string");
-    }
-    page.push_str("</dl>\n");
-}
 
 /// Classes of the picture, and what they mean.
 const LEGEND: [(&str, &str); 7] = [
@@ -146,52 +143,48 @@ const LEGEND: [(&str, &str); 7] = [
     ("breaks", "leases broken"),
 ];
 
-fn legend(page: &mut String) {
-    page.push_str("<p class=\"legend\">");
-    for (class, meaning) in LEGEND {
-        write!(page, "<span><span class=\"key {class}\"></span>{meaning}</span> ").expect("writing to a string");
+fn violations(figures: &Figures) -> Markup {
+    let all = &figures.violations;
+    html! {
+        @if !all.is_empty() {
+            h2 { "What did not hold" }
+            ol.bad { @for violation in all.iter().take(SHOWN_MAX) { li { (violation) } } }
+            @if all.len() > SHOWN_MAX { p { "And " (all.len() - SHOWN_MAX) " more." } }
+            (links_to_logs(&figures.logs))
+        }
     }
-    page.push_str("</p>\n");
-}
-
-fn violations(page: &mut String, figures: &Figures) {
-    if figures.violations.is_empty() {
-        return;
-    }
-    page.push_str("<h2>What did not hold</h2>\n<ol class=\"bad\">\n");
-    for violation in figures.violations.iter().take(SHOWN_MAX) {
-        writeln!(page, "<li>{}</li>", escaped(&violation.to_string())).expect("writing to a string");
-    }
-    page.push_str("</ol>\n");
-    if figures.violations.len() > SHOWN_MAX {
-        writeln!(page, "<p>And {} more.</p>", figures.violations.len() - SHOWN_MAX).expect("writing to a string");
-    }
-    page.push_str(&links_to_logs(&figures.logs));
 }
 
 /// A paragraph with links to the nodes' logs, if there are any.
-pub(super) fn links_to_logs(logs: &[PathBuf]) -> String {
-    let names = logs.iter().filter_map(|log| log.file_name());
-    let links: Vec<String> = names.map(|name| format!("<a href=\"{0}\">{0}</a>", escaped(&name.to_string_lossy()))).collect();
-    if links.is_empty() { String::new() } else { format!("<p>What the nodes logged: {}.</p>\n", links.join(", ")) }
+pub(super) fn links_to_logs(logs: &[PathBuf]) -> Markup {
+    let names: Vec<_> = logs.iter().filter_map(|log| Some(log.file_name()?.to_string_lossy())).collect();
+    html! {
+        @if !names.is_empty() {
+            p {
+                "What the nodes logged: "
+                @for (place, name) in names.iter().enumerate() { @if place > 0 { ", " } a href=(name) { (name) } }
+                "."
+            }
+        }
+    }
 }
 
 /// When nobody led, for how long and why, the longest first.
-fn leaderless(page: &mut String, happenings: &[Happening], reigns: &[Reign]) {
+fn leaderless(happenings: &[Happening], reigns: &[Reign]) -> Markup {
     let mut times: Vec<(Moment, Moment)> = interregna(reigns).collect();
     times.sort_by_key(|(from, until)| Reverse(until.since(*from)));
-    if times.is_empty() {
-        return;
-    }
-    page.push_str("<h2>When nobody led</h2>\n<table>\n<tr><th>at</th><th>for</th><th>because</th></tr>\n");
-    for (from, until) in times.iter().take(SHOWN_MAX) {
-        let (time, why) =
-            (spoken(until.since(*from)), cause(happenings, *from, *until).unwrap_or("of nothing that was done from here"));
-        writeln!(page, "<tr><td>{from}</td><td>{time}</td><td>{}</td></tr>", escaped(why)).expect("writing to a string");
-    }
-    page.push_str("</table>\n");
-    if times.len() > SHOWN_MAX {
-        writeln!(page, "<p>The longest {SHOWN_MAX} of {}.</p>", times.len()).expect("writing to a string");
+    html! {
+        @if !times.is_empty() {
+            h2 { "When nobody led" }
+            table {
+                tr { th { "at" } th { "for" } th { "because" } }
+                @for &(from, until) in times.iter().take(SHOWN_MAX) {
+                    @let why = cause(happenings, from, until).unwrap_or("of nothing that was done from here");
+                    tr { td { (from) } td { (spoken(until.since(from))) } td { (why) } }
+                }
+            }
+            @if times.len() > SHOWN_MAX { p { "The longest " (SHOWN_MAX) " of " (times.len()) "." } }
+        }
     }
 }
 

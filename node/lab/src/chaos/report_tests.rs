@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use super::super::record::{Condition, Happened, Happening};
 use super::super::reigns::Reign;
-use super::{Marks, cause, escaped, picture};
+use super::{Marks, cause, picture};
 use crate::history::Moment;
 
 fn at(millis: u64) -> Moment {
@@ -20,8 +20,7 @@ fn history() -> Vec<Happening> {
 fn the_picture_shows_when_nobody_led_and_why() {
     let reigns =
         [Reign { node: 1, term: 1, from: at(0), until: at(5000) }, Reign { node: 2, term: 2, from: at(5500), until: at(9000) }];
-    let mut page = String::new();
-    picture::draw(&mut page, &history(), &Marks::default(), &reigns, at(10_000));
+    let page = picture::draw(&history(), &Marks::default(), &reigns, at(10_000)).into_string();
     assert_eq!(page.matches("<svg").count(), 1);
     assert!(page.contains("nobody led for 500 ms"), "{page}");
     assert!(page.contains("kill n1<title>n1 &lt;is&gt; killed</title>"), "{page}");
@@ -31,12 +30,6 @@ fn the_picture_shows_when_nobody_led_and_why() {
 
 #[test]
 fn a_long_run_goes_on_in_further_rows() {
-    let mut page = String::new();
-    picture::draw(&mut page, &history(), &Marks::default(), &[], at(150_000));
+    let page = picture::draw(&history(), &Marks::default(), &[], at(150_000)).into_string();
     assert_eq!(page.matches("<svg").count(), 3);
-}
-
-#[test]
-fn what_nodes_say_is_text_and_not_markup() {
-    assert_eq!(escaped("<a href=\"x\">&"), "&lt;a href=&quot;x&quot;&gt;&amp;");
 }

@@ -83,8 +83,7 @@ pub(super) struct NfsOpen {
 
 fn from_hex<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Error> {
     let text = String::deserialize(deserializer)?;
-    let bytes = (0..text.len()).step_by(2).map(|at| u8::from_str_radix(&text[at..at + 2], 16));
-    bytes.collect::<Result<_, _>>().map_err(serde::de::Error::custom)
+    data_encoding::HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map_err(serde::de::Error::custom)
 }
 
 /// An unpacked archive, and the one node that runs on it.

@@ -182,8 +182,7 @@ impl<'a> Reader<'a> {
 
 /// The error names the line that Ganesha would refuse too.
 pub(super) fn read(text: &str, file: &str) -> Result<Vec<Item>, String> {
-    let text = text.replace("\r\n", "\n").replace('\r', "\n");
-    let mut reader = Reader { rest: &text, line: 1, file };
+    let mut reader = Reader { rest: text, line: 1, file };
     let mut items = Vec::new();
     loop {
         let is_directive = reader.takes('%');

@@ -135,8 +135,8 @@ impl NfsConf {
 
     /// An included file starts in the section of its `include` line.
     fn add(&mut self, file: &Path, mut section: String) -> Result<(), Failure> {
-        let text = text_if_present(file)?.replace("\r\n", "\n").replace("\\\n", "");
-        for line in text.split(['\n', '\r']).map(str::trim).filter(|line| !line.starts_with(['#', ';'])) {
+        let text = text_if_present(file)?.replace("\\\n", "");
+        for line in text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])) {
             if let Some(head) = line.strip_prefix('[') {
                 section = head.split(']').next().unwrap_or_default().trim().to_lowercase();
                 continue;

@@ -99,8 +99,7 @@ fn with_quoted_path(line: &str, next: Option<&str>) -> String {
 }
 
 fn lines_of(text: &str) -> Vec<WholeLine> {
-    let text = text.replace("\r\n", "\n");
-    let texts: Vec<&str> = text.split(['\n', '\r']).collect();
+    let texts: Vec<&str> = text.split('\n').collect();
     let mut lines: Vec<WholeLine> = Vec::new();
     let mut is_continued = false;
     for (index, text) in texts.iter().enumerate() {

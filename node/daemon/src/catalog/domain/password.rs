@@ -8,6 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use identity::domain::{Account, NewPassword, now};
 use lease::Catalog;
 use rpc::proto::v1 as pb;
@@ -21,8 +22,9 @@ use crate::catalog::aside;
 
 /// The former passwords that the nodes keep. Each makes a ticket that no key opens a little dearer.
 const FORMER_MAX: usize = 100;
-/// The pause after a failure doubles from the first to the second.
-const RETRY_PAUSE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(120));
+/// The pauses after failures in a row.
+const RETRY_PAUSES: ExponentialBuilder =
+    ExponentialBuilder::new().with_min_delay(Duration::from_secs(2)).with_max_delay(Duration::from_secs(120)).without_max_times();
 const STAGED_EVERY: Duration = Duration::from_secs(5);
 
 /// True if a change is under way, or the password is too old. A time far ahead comes from a wrong clock, and must not put the change off.
@@ -38,21 +40,26 @@ fn writable(catalog: &Catalog, account: &Account) -> Wanted {
 impl CatalogNode {
     /// Runs until the process ends.
     pub(super) async fn keep_password(self: Arc<Self>) {
-        let (mut pause, mut next) = (RETRY_PAUSE.0, Instant::now());
+        let mut pauses = RETRY_PAUSES.build();
+        let mut next = Instant::now();
         loop {
             sleep(ROUND).await;
             if !self.leads() {
-                (pause, next) = (RETRY_PAUSE.0, Instant::now());
+                pauses = RETRY_PAUSES.build();
+                next = Instant::now();
             } else if Instant::now() >= next {
                 match self.tend_account().await {
-                    Ok(wait) => (pause, next) = (RETRY_PAUSE.0, Instant::now() + wait),
+                    Ok(wait) => {
+                        pauses = RETRY_PAUSES.build();
+                        next = Instant::now() + wait;
+                    }
                     Err(status) => {
                         tracing::warn!(
                             why = status.message(),
                             "cannot change the password of the computer account; the leader tries again"
                         );
                         self.member.health.note_change(Err(status.message()));
-                        (pause, next) = ((pause * 2).min(RETRY_PAUSE.1), Instant::now() + pause);
+                        next = Instant::now() + pauses.next().expect("the pauses have no end");
                     }
                 }
             }

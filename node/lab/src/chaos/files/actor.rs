@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::{BackoffBuilder as _, ExponentialBackoff, ExponentialBuilder};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -95,16 +96,16 @@ pub(super) async fn again(answer: Answer) -> bool {
 }
 
 /// Pauses that double, so that the clients do not swamp a cluster that is trying to recover.
-pub(super) struct Backoff(Duration);
+pub(super) struct Backoff(ExponentialBackoff);
 
 impl Backoff {
     pub(super) fn new() -> Backoff {
-        Backoff(RETRY_AFTER)
+        Backoff(ExponentialBuilder::new().with_min_delay(RETRY_AFTER).with_max_delay(RETRY_AFTER_MAX).without_max_times().build())
     }
 
     pub(super) async fn wait(&mut self) {
-        tokio::time::sleep(self.0.mul_f64(0.5 + rand::random::<f64>())).await;
-        self.0 = RETRY_AFTER_MAX.min(self.0 * 2);
+        let pause = self.0.next().unwrap_or(RETRY_AFTER_MAX);
+        tokio::time::sleep(pause.mul_f64(0.5 + rand::random::<f64>())).await;
     }
 }
 

@@ -1,13 +1,12 @@
 //! The result of a run on files: for the terminal, for scripts, and for the page.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use maud::{Markup, html};
 use serde::Serialize;
 use tenure_common::exit::Failure;
-use tenure_common::output::html::escaped;
 use tenure_common::output::{Report, count, table};
 
 use super::check::{self, Circumstances, Finding, Rule, Score};
@@ -193,7 +192,7 @@ impl Summary {
             nodes: self.nodes,
             seed: self.seed,
             took: Duration::from_millis(self.duration_ms),
-            checks: self.checks(events).expect("writing to a string"),
+            checks: self.checks(events),
             figures: self.named(),
             happenings,
             reigns,
@@ -202,52 +201,39 @@ impl Summary {
         page.write(&self.report, &self.history)
     }
 
-    /// The rules and the findings, as HTML.
-    fn checks(&self, events: &[Event]) -> Result<String, std::fmt::Error> {
-        let mut html = "<h2>Rules</h2>\n<table>\n<tr><th>rule</th><th>result</th><th>tested</th><th>by</th></tr>\n".to_owned();
-        for score in &self.rules {
-            let class = if score.violations > 0 {
-                "bad"
-            } else if score.tested == 0 {
-                "untested"
-            } else {
-                ""
-            };
-            let Score { title, tested, tested_by, .. } = score;
-            writeln!(
-                html,
-                "<tr class=\"{class}\"><td>{title}</td><td>{}</td><td>{tested}</td><td>{tested_by}</td></tr>",
-                result(score)
-            )?;
-        }
-        html.push_str("</table>\n");
-        if self.held {
-            return Ok(html);
-        }
-        html.push_str("<h2>What did not hold</h2>\n");
-        for score in self.rules.iter().filter(|score| score.violations > 0) {
-            let findings: Vec<&Finding> = self.violations.iter().filter(|finding| finding.check == score.rule).collect();
-            writeln!(html, "<h3>{}: {} of {}</h3>", score.title, findings.len(), score.violations)?;
-            for (place, finding) in findings.into_iter().enumerate() {
-                show(&mut html, finding, events, place == 0)?;
+    /// The rules and the findings.
+    fn checks(&self, events: &[Event]) -> Markup {
+        let class = |score: &Score| match (score.violations, score.tested) {
+            (0, 0) => "untested",
+            (0, _) => "",
+            _ => "bad",
+        };
+        html! {
+            h2 { "Rules" }
+            table {
+                tr { th { "rule" } th { "result" } th { "tested" } th { "by" } }
+                @for score in &self.rules {
+                    tr class=(class(score)) {
+                        td { (score.title) } td { (result(score)) } td { (score.tested) } td { (score.tested_by) }
+                    }
+                }
+            }
+            @if !self.held {
+                h2 { "What did not hold" }
+                @for score in self.rules.iter().filter(|score| score.violations > 0) {
+                    @let findings = self.violations.iter().filter(|finding| finding.check == score.rule).collect::<Vec<_>>();
+                    h3 { (score.title) ": " (findings.len()) " of " (score.violations) }
+                    @for (place, finding) in findings.into_iter().enumerate() { (show(finding, events, place == 0)) }
+                }
+                @if let Some(kept) = &self.kept { p { "The files of the run are in " (kept.display()) "." } }
+                (report::links_to_logs(&self.logs))
             }
         }
-        if let Some(kept) = &self.kept {
-            writeln!(html, "<p>The files of the run are in {}.</p>", escaped(&kept.display().to_string()))?;
-        }
-        Ok(html + &report::links_to_logs(&self.logs))
     }
 }
 
 /// A finding with its events, and with the requests about its file that led up to them.
-fn show(html: &mut String, finding: &Finding, events: &[Event], is_open: bool) -> std::fmt::Result {
-    let open = if is_open { " open" } else { "" };
-    writeln!(
-        html,
-        "<details{open}><summary class=\"bad\">{} {}</summary>\n<table class=\"small\">",
-        finding.at,
-        escaped(&finding.what)
-    )?;
+fn show(finding: &Finding, events: &[Event], is_open: bool) -> Markup {
     // The names of one file differ only behind their first dot.
     let stem = |event: &Event| event.path.split('.').next().unwrap_or_default().to_owned();
     let is_near = |event: &&Event| {
@@ -260,13 +246,17 @@ fn show(html: &mut String, finding: &Finding, events: &[Event], is_open: bool) -
     };
     let mut shown: Vec<&Event> = events.iter().rev().filter(is_near).take(REQUESTS_SHOWN_MAX).chain(&finding.events).collect();
     shown.sort_by_key(|event| event.begun);
-    html.push_str("<tr><th>from</th><th>until</th><th>event</th></tr>\n");
-    for event in shown {
-        let class = if finding.events.contains(event) { "bad" } else { "" };
-        let text = escaped(&event.to_string());
-        writeln!(html, "<tr class=\"{class}\"><td>{}</td><td>{}</td><td>{text}</td></tr>", event.begun, event.ended)?;
+    html! {
+        details open[is_open] {
+            summary.bad { (finding.at) " " (finding.what) }
+            table.small {
+                tr { th { "from" } th { "until" } th { "event" } }
+                @for event in shown {
+                    tr.bad[finding.events.contains(event)] { td { (event.begun) } td { (event.ended) } td { (event) } }
+                }
+            }
+        }
     }
-    writeln!(html, "</table></details>")
 }
 
 impl Report for Summary {

@@ -3,12 +3,13 @@
 #![expect(clippy::cast_precision_loss, reason = "places in a picture: numbers far below 2^52")]
 
 use std::collections::BTreeMap;
-use std::fmt::{self, Write as _};
 use std::time::Duration;
+
+use maud::{Markup, html};
 
 use super::super::record::{Condition, Happened, Happening};
 use super::super::reigns::{Reign, interregna};
-use super::{Marks, escaped};
+use super::Marks;
 use crate::history::Moment;
 
 /// Where the time begins, in units of the picture, and how wide a row of it is.
@@ -41,7 +42,7 @@ struct Span {
 }
 
 /// Draws it all, a picture for each row.
-pub(super) fn draw(page: &mut String, happenings: &[Happening], marks: &Marks, reigns: &[Reign], end: Moment) {
+pub(super) fn draw(happenings: &[Happening], marks: &Marks, reigns: &[Reign], end: Moment) -> Markup {
     let seconds = end.since(Moment::default()).as_secs() + 1;
     let row = if seconds <= ROW_SECONDS[0] {
         seconds
@@ -50,14 +51,19 @@ pub(super) fn draw(page: &mut String, happenings: &[Happening], marks: &Marks, r
     };
     let row = Duration::from_secs(row);
     let nodes = nodes(happenings, reigns, end);
-    page.push_str("<div class=\"time\">\n");
-    let mut from = Moment::default();
-    while from < end {
-        let part = Row { from, until: from + row, end };
-        part.draw(page, happenings, marks, reigns, &nodes).expect("writing to a string");
-        from = part.until;
-    }
-    page.push_str("</div>\n");
+    let starts = std::iter::successors(Some(Moment::default()), |from| Some(*from + row)).take_while(|from| *from < end);
+    let rows = starts.map(|from| Row { from, until: from + row, end });
+    html! { div.time { @for row in rows { (row.draw(happenings, marks, reigns, &nodes)) } } }
+}
+
+/// Rounds a place in the picture, because further digits would only make the file larger.
+fn tenths(place: f64) -> f64 {
+    (place * 10.0).round() / 10.0
+}
+
+/// The name of a lane, at its left.
+fn label(name: &str, y: f64) -> Markup {
+    html! { text x="0" y=(y + 12.0) { (name) } }
 }
 
 /// What each node was, in layers: whoever leads is up too.
@@ -96,109 +102,97 @@ struct Row {
 impl Row {
     fn x(&self, at: Moment) -> f64 {
         let share = at.since(self.from).as_secs_f64() / self.until.since(self.from).as_secs_f64();
-        LEFT + WIDTH * share.min(1.0)
+        tenths(LEFT + WIDTH * share.min(1.0))
     }
 
     fn shows(&self, from: Moment, until: Moment) -> bool {
         from < self.until && until >= self.from
     }
 
-    fn draw(
-        &self,
-        page: &mut String,
-        happenings: &[Happening],
-        marks: &Marks,
-        reigns: &[Reign],
-        nodes: &BTreeMap<u64, Vec<Span>>,
-    ) -> fmt::Result {
+    fn draw(&self, happenings: &[Happening], marks: &Marks, reigns: &[Reign], nodes: &BTreeMap<u64, Vec<Span>>) -> Markup {
         let top = NAME_LANE * NAME_LANES as f64 + 6.0;
-        let bottom = top + LANE * (nodes.len() + 2) as f64;
-        let (width, height) = (LEFT + WIDTH + 16.0, bottom + 18.0);
-        writeln!(
-            page,
-            "<svg viewBox=\"0 0 {width:.0} {height:.0}\" role=\"img\" aria-label=\"The cluster from {} on\">",
-            self.from
-        )?;
-        self.grid(page, top, bottom)?;
-        for (place, (node, spans)) in nodes.iter().enumerate() {
-            let y = top + LANE * place as f64;
-            writeln!(page, "<text x=\"0\" y=\"{:.1}\">n{node}</text>", y + 12.0)?;
-            spans.iter().try_for_each(|span| self.bar(page, span, y, BAR))?;
+        let clients_lane = top + LANE * nodes.len() as f64;
+        let breaks_lane = clients_lane + LANE;
+        let bottom = breaks_lane + LANE;
+        let view_box = format!("0 0 {} {}", LEFT + WIDTH + 16.0, bottom + 18.0);
+        html! {
+            svg viewBox=(view_box) role="img" aria-label={ "The cluster from " (self.from) " on" } {
+                (self.grid(top, bottom))
+                @for (place, (node, spans)) in nodes.iter().enumerate() {
+                    @let y = top + LANE * place as f64;
+                    (label(&format!("n{node}"), y))
+                    @for span in spans { (self.bar(span, y, BAR)) }
+                }
+                @for (from, until) in interregna(reigns) {
+                    @let title = format!("nobody led for {} ms", until.since(from).as_millis());
+                    (self.bar(&Span { from, until, class: "nobody", title }, top - 3.0, bottom - top))
+                }
+                (self.faults(happenings, top, clients_lane))
+                (label("clients", clients_lane))
+                @for (client, from, until) in &marks.waits {
+                    @let title = format!("{client} waited {} ms", until.since(*from).as_millis());
+                    (self.bar(&Span { from: *from, until: *until, class: "outage", title }, clients_lane, BAR))
+                }
+                (label("breaks", breaks_lane))
+                (self.breaks(&marks.breaks, breaks_lane))
+            }
         }
-        for (from, until) in interregna(reigns) {
-            let title = format!("nobody led for {} ms", until.since(from).as_millis());
-            self.bar(page, &Span { from, until, class: "nobody", title }, top - 3.0, bottom - top)?;
-        }
-        self.faults(page, happenings, top, top + LANE * nodes.len() as f64)?;
-        let lane = top + LANE * nodes.len() as f64;
-        writeln!(page, "<text x=\"0\" y=\"{:.1}\">clients</text>", lane + 12.0)?;
-        for (client, from, until) in &marks.waits {
-            let title = format!("{client} waited {} ms", until.since(*from).as_millis());
-            self.bar(page, &Span { from: *from, until: *until, class: "outage", title }, lane, BAR)?;
-        }
-        self.breaks(page, &marks.breaks, lane + LANE)?;
-        writeln!(page, "</svg>")
     }
 
-    fn grid(&self, page: &mut String, top: f64, bottom: f64) -> fmt::Result {
+    fn grid(&self, top: f64, bottom: f64) -> Markup {
         let length = self.until.since(self.from).as_secs();
         let step = LINE_SECONDS.into_iter().find(|step| length / step <= LINES_MAX).unwrap_or(length);
-        for seconds in (0..=length).step_by(usize::try_from(step.max(1)).unwrap_or(1)) {
-            let at = self.from + Duration::from_secs(seconds);
-            let (x, whole) = (self.x(at), at.since(Moment::default()).as_secs());
-            writeln!(page, "<line class=\"grid\" x1=\"{x:.1}\" x2=\"{x:.1}\" y1=\"{top}\" y2=\"{bottom}\"/>")?;
-            let text = if self.end < Moment::after(Duration::from_secs(61)) {
-                format!("{whole} s")
-            } else {
-                format!("{}:{:02}", whole / 60, whole % 60)
-            };
-            let anchor = if seconds == 0 { "start" } else { "middle" };
-            writeln!(page, "<text class=\"soft\" x=\"{x:.1}\" y=\"{:.1}\" text-anchor=\"{anchor}\">{text}</text>", bottom + 13.0)?;
+        let is_short = self.end < Moment::after(Duration::from_secs(61));
+        html! {
+            @for seconds in (0..=length).step_by(usize::try_from(step.max(1)).unwrap_or(1)) {
+                @let at = self.from + Duration::from_secs(seconds);
+                @let x = self.x(at);
+                @let whole = at.since(Moment::default()).as_secs();
+                line.grid x1=(x) x2=(x) y1=(top) y2=(bottom) {}
+                text.soft x=(x) y=(bottom + 13.0) text-anchor=(if seconds == 0 { "start" } else { "middle" }) {
+                    @if is_short { (whole) " s" } @else { (format!("{}:{:02}", whole / 60, whole % 60)) }
+                }
+            }
         }
-        Ok(())
     }
 
-    fn bar(&self, page: &mut String, span: &Span, y: f64, height: f64) -> fmt::Result {
-        let Span { from, until, class, title } = span;
-        if !self.shows(*from, *until) {
-            return Ok(());
-        }
-        let (x, end) = (self.x((*from).max(self.from)), self.x(*until));
+    fn bar(&self, span: &Span, y: f64, height: f64) -> Markup {
+        let x = self.x(span.from.max(self.from));
         // What is short is to be seen all the same.
-        let width = (end - x).max(1.0);
-        let title = escaped(title);
-        writeln!(
-            page,
-            "<rect class=\"{class}\" x=\"{x:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"{height:.1}\"><title>{title}</title></rect>"
-        )
+        let width = tenths(self.x(span.until) - x).max(1.0);
+        html! {
+            @if self.shows(span.from, span.until) {
+                rect class=(span.class) x=(x) y=(y) width=(width) height=(height) { title { (span.title) } }
+            }
+        }
     }
 
     /// A line where each fault begins, with its name where there is room.
-    fn faults(&self, page: &mut String, happenings: &[Happening], top: f64, bottom: f64) -> fmt::Result {
+    fn faults(&self, happenings: &[Happening], top: f64, bottom: f64) -> Markup {
         let mut taken = [0.0; NAME_LANES];
-        for happening in happenings {
-            let Happened::Fault { name, what, .. } = &happening.what else { continue };
-            if happening.at < self.from || happening.at >= self.until {
-                continue;
-            }
-            let (x, needs) = (self.x(happening.at), LETTER * name.chars().count() as f64);
+        let mut fault = |at: Moment, name: &str, what: &str| {
+            let (x, needs) = (self.x(at), LETTER * name.chars().count() as f64);
             // At the end of a row the name stands before its line.
             let begins = if x + needs > LEFT + WIDTH { x - needs } else { x };
             let lane = taken.iter().position(|taken| *taken <= begins);
-            let y = top - 6.0 - NAME_LANE * (NAME_LANES - lane.unwrap_or(NAME_LANES - 1)) as f64 + 11.0;
-            writeln!(page, "<line class=\"fault\" x1=\"{x:.1}\" x2=\"{x:.1}\" y1=\"{:.1}\" y2=\"{bottom:.1}\"/>", y + 2.0)?;
             if let Some(lane) = lane {
                 taken[lane] = begins + needs + LETTER;
-                let (name, what) = (escaped(name), escaped(what));
-                writeln!(page, "<text x=\"{:.1}\" y=\"{y:.1}\">{name}<title>{what}</title></text>", begins + 2.0)?;
+            }
+            let y = top - 6.0 - NAME_LANE * (NAME_LANES - lane.unwrap_or(NAME_LANES - 1)) as f64 + 11.0;
+            html! {
+                line.fault x1=(x) x2=(x) y1=(y + 2.0) y2=(bottom) {}
+                @if lane.is_some() { text x=(tenths(begins + 2.0)) y=(y) { (name) title { (what) } } }
+            }
+        };
+        html! {
+            @for happening in happenings.iter().filter(|happening| (self.from..self.until).contains(&happening.at)) {
+                @if let Happened::Fault { name, what, .. } = &happening.what { (fault(happening.at, name, what)) }
             }
         }
-        Ok(())
     }
 
     /// How many leases were broken when.
-    fn breaks(&self, page: &mut String, breaks: &[Moment], y: f64) -> fmt::Result {
-        writeln!(page, "<text x=\"0\" y=\"{:.1}\">breaks</text>", y + 12.0)?;
+    fn breaks(&self, breaks: &[Moment], y: f64) -> Markup {
         let mut bins = [0_u32; BINS];
         let bin = self.until.since(self.from) / u32::try_from(BINS).expect("few bars");
         for at in breaks.iter().filter(|at| (self.from..self.until.min(self.end)).contains(at)) {
@@ -207,11 +201,11 @@ impl Row {
         }
         let most = f64::from(bins.iter().copied().max().unwrap_or_default().max(1));
         let width = WIDTH / BINS as f64;
-        for (place, number) in bins.iter().enumerate().filter(|(_, number)| **number > 0) {
-            let (x, height) = (LEFT + width * place as f64, BAR * f64::from(*number) / most);
-            let (y, width) = (y + BAR - height, width - 1.0);
-            writeln!(page, "<rect class=\"breaks\" x=\"{x:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"{height:.1}\"/>")?;
+        html! {
+            @for (place, number) in bins.iter().enumerate().filter(|(_, number)| **number > 0) {
+                @let height = tenths(BAR * f64::from(*number) / most);
+                rect.breaks x=(LEFT + width * place as f64) y=(tenths(y + BAR - height)) width=(width - 1.0) height=(height) {}
+            }
         }
-        Ok(())
     }
 }

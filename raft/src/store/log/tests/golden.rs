@@ -1,7 +1,6 @@
 //! The bytes of everything that the log writes, as they were when the format was fixed: they must stay readable.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write;
 
 use openraft::EntryPayload;
 use openraft::type_config::alias::EntryPayloadOf;
@@ -18,10 +17,7 @@ use crate::types::{Batch, ClusterId, LogEntry, Member, NodeId, TypeConfig, Vote}
 const PLACE: Place = Place { chain: 0x0102_0304, group: 0x1000 };
 
 fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").unwrap();
-        text
-    })
+    data_encoding::HEXLOWER.encode(bytes)
 }
 
 fn entry_bytes(payload: EntryPayloadOf<TypeConfig>) -> (LogEntry, Vec<u8>) {
