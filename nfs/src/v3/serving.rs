@@ -5,7 +5,6 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use backon::{BackoffBuilder as _, ExponentialBuilder};
 use files::posix::{FileType, Inode};
 use files::{Audited, Caller, Departure, NfsSecurity, NoRoom, Origin, SessionTraffic, Share, ShareSpec, Waiter, waits};
 use lease::{FileKey, NfsRequest, RequestKey};
@@ -25,11 +24,8 @@ use crate::status::{Result, Status};
 const WAIT_MAX: Duration = Duration::from_secs(120);
 /// That time for a request whose client asks again anyway.
 const SHORT_WAIT: Duration = Duration::from_secs(5);
-/// The pauses between the tries of a request.
-const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
-    .with_min_delay(Duration::from_millis(5))
-    .with_max_delay(Duration::from_millis(200))
-    .without_max_times();
+const PAUSE_MIN: Duration = Duration::from_millis(5);
+const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// A call, without its arguments.
 #[derive(Debug)]
@@ -196,7 +192,8 @@ impl Incoming {
     }
 
     async fn try_until<T: Task>(&self, task: &T, cancel: &CancellationToken, last: &mut Option<Arc<Machine>>) -> Result<T::Output> {
-        for pause in PAUSES.build() {
+        let mut pause = PAUSE_MIN;
+        loop {
             let machine = last.insert(self.machine_for(task)?);
             match self.try_once(task, machine, cancel).await {
                 // An operator has ended the session. The next try starts another.
@@ -206,8 +203,8 @@ impl Incoming {
                 done => return done,
             }
             cancel.run_until_cancelled(tokio::time::sleep(pause)).await.ok_or(Status::DELAY)?;
+            pause = PAUSE_MAX.min(pause * 2);
         }
-        Err(Status::DELAY)
     }
 
     async fn try_once<T: Task>(&self, task: &T, machine: &Arc<Machine>, cancel: &CancellationToken) -> Result<T::Output> {

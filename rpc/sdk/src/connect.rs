@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use backon::{BackoffBuilder as _, ExponentialBuilder};
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt as _, TryStreamExt as _};
 use lease::NodeId;
@@ -23,17 +22,16 @@ use crate::status::reason;
 
 /// How long a connection may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
-/// How long a node may take to attach a server in each round. The time grows, because a node that
-/// has to catch up needs longer.
-const ATTACH_TIMEOUTS: ExponentialBuilder =
-    ExponentialBuilder::new().with_min_delay(Duration::from_millis(500)).with_max_delay(Duration::from_secs(2)).without_max_times();
+/// How long a node may take to attach a server in the first round, and in later ones: a node that has to catch up needs longer.
+const ATTACH_TIMEOUT_MIN: Duration = Duration::from_millis(500);
+/// See [`ATTACH_TIMEOUT_MIN`].
+const ATTACH_TIMEOUT_MAX: Duration = Duration::from_secs(2);
 /// How long a node may take to attach a server until the next one is tried too. Longer than a busy one needs: a server is better off with the first.
 const EARLY: Duration = Duration::from_millis(500);
-/// The pauses after the rounds in which no node worked.
-const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
-    .with_min_delay(Duration::from_millis(10))
-    .with_max_delay(Duration::from_millis(200))
-    .without_max_times();
+/// The pause after a round in which no node worked, and the longest.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+/// See [`PAUSE_MIN`].
+const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// How often a silent connection is probed, and how long the answer may take.
 const KEEPALIVE: Duration = Duration::from_millis(500);
 /// Messages that may wait for the connection. Few, so that requests gather into large messages when it is busy.
@@ -78,7 +76,9 @@ pub(super) fn endpoint(address: &str) -> Result<Endpoint, tonic::transport::Erro
 /// If a node does not answer soon, the next one is tried too. If both attach the server, the stream to the later one is dropped; nothing was asked on it
 /// yet.
 pub(super) async fn connect(who: Who, addresses: Vec<String>, trouble: Trouble) -> Up {
-    for (attach_timeout, pause) in ATTACH_TIMEOUTS.build().zip(PAUSES.build()) {
+    let mut pause = PAUSE_MIN;
+    let mut attach_timeout = ATTACH_TIMEOUT_MIN;
+    loop {
         let mut tried = FuturesUnordered::new();
         for address in &addresses {
             tried.push(attach_within(CONNECT_TIMEOUT + attach_timeout, &who, address, &trouble));
@@ -91,8 +91,9 @@ pub(super) async fn connect(who: Who, addresses: Vec<String>, trouble: Trouble) 
         }
         let jitter = rand::rng().random_range(0.5..1.0);
         tokio::time::sleep(pause.mul_f64(jitter)).await;
+        pause = (pause * 2).min(PAUSE_MAX);
+        attach_timeout = (attach_timeout * 2).min(ATTACH_TIMEOUT_MAX);
     }
-    unreachable!("the rounds have no end")
 }
 
 /// The first of these that attaches the server; none if all have failed.
