@@ -1,13 +1,11 @@
-//! The data of an open file or named stream: reading, writing, copying and flushing.
+//! The data of an open file or named stream: reading, writing, copying, and the room for it.
+//!
+//! This floor lies above the names, because a write has to find the folders whose quotas limit it.
 
-pub(crate) mod copy;
-pub(crate) mod flush;
-pub(crate) mod folder_syncs;
-pub(crate) mod host_file;
-pub(crate) mod late_errors;
-pub(crate) mod read;
+mod copy;
+pub(crate) mod quota;
+mod read;
 mod reserve;
-pub(crate) mod sparse;
-pub(crate) mod stream_move;
-pub(crate) mod streams;
-pub(crate) mod write;
+mod sparse;
+mod stream_move;
+mod write;

@@ -1,36 +1,48 @@
-//! An open file, and its times and attributes.
+//! An open file, folder or named stream, and all that needs no path: its times, attributes,
+//! permissions, streams and syncs.
 
+mod archive;
+mod extra;
 pub(crate) mod first_look;
+mod flush;
+pub(crate) mod host_file;
+mod kept_times;
+mod missed_times;
+mod pages;
+mod permissions;
+pub(crate) mod stamp;
+pub(crate) mod streams;
 
 use std::fs::File;
+use std::os::fd::{AsFd, AsFd as _};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::SystemTime;
 
 use lease::{FileId, FileKey};
 use parking_lot::{Mutex, RwLock};
 
 use self::first_look::FirstLook;
-use crate::data::host_file::HostFile;
-use crate::data::late_errors::LateErrors;
-use crate::error::{Error, Result};
-use crate::metadata::attributes::Attributes;
-use crate::metadata::identity;
-use crate::metadata::kept_times::KeptTimes;
-use crate::metadata::record::Record;
-use crate::metadata::stat::{Found, Kind, Stat};
+use self::host_file::HostFile;
+use self::kept_times::KeptTimes;
+use crate::base::attributes::Attributes;
+use crate::base::error::{Error, Result};
+use crate::base::formats::record::Record;
+use crate::base::formats::unix_rights::looks_unfinished;
+use crate::base::identity;
+use crate::base::location::{Location, PackedLocation};
+use crate::base::name::Name;
+use crate::base::path::{PATH_BYTES_MAX, SmbPath};
+use crate::base::short_name::short_name;
+use crate::base::stat::{Found, Kind, Stat, Times, kind_of, timespec};
+use crate::base::sys::{Timestamps, futimens};
+use crate::base::threads::waiting::SyscallMutex;
 use crate::mount::Cache;
-use crate::names::directory::{Directory, OpenEntry};
-use crate::names::folder_lock::Guarded;
-use crate::names::name::Name;
-use crate::names::open::kind_of;
-use crate::names::open_entry::WriteAccess;
-use crate::names::packed::PackedLocation;
-use crate::names::path::SmbPath;
-use crate::names::unfinished::looks_unfinished;
-use crate::sys::{Timespec, Timestamps, UTIME_OMIT, futimens};
-use crate::threads::inline::SyscallMutex;
+use crate::mount::late_errors::LateErrors;
+use crate::mount::open_entry::{OpenEntry, WriteAccess};
 use crate::volume::Volume;
+use crate::volume::locks::Guarded;
+use crate::volume::metadata::other_share::STAMP_OF_READ_ONLY;
 
 /// An open file, directory or named stream. It goes on meaning the same file whatever that is called meanwhile.
 ///
@@ -49,7 +61,7 @@ pub struct Handle {
     pub(super) id: FileId,
     /// The inode number. None for a file on a file system that is mounted below the share.
     pub(super) inode: Option<u64>,
-    /// Set only while the handle is inside a [`JustOpened`](first_look::JustOpened).
+    /// Set only while the handle is inside a [`JustOpened`](crate::handle::first_look::JustOpened).
     pub(super) first_look: Option<Box<FirstLook>>,
     pub(super) stream: Option<OpenStream>,
     /// The names from the root to the file, as they were when it was last looked for.
@@ -82,31 +94,11 @@ pub struct Handle {
 
 /// The named stream that a handle is of.
 #[derive(Debug)]
-pub(super) struct OpenStream {
+pub(crate) struct OpenStream {
     pub(super) file: HostFile,
     /// Which stream it is, whatever it is called.
     pub(super) id: FileId,
     pub(super) name: Mutex<Name>,
-}
-
-/// Where a file was last.
-#[derive(Debug, Clone)]
-pub(super) struct Location {
-    pub(super) parent: FileId,
-    pub(super) names: Vec<Name>,
-}
-
-/// Times to set; what is none stays.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Times {
-    /// When it was created.
-    pub created: Option<SystemTime>,
-    /// When it was last read.
-    pub accessed: Option<SystemTime>,
-    /// When its data last changed.
-    pub written: Option<SystemTime>,
-    /// When anything of it last changed.
-    pub changed: Option<SystemTime>,
 }
 
 impl Handle {
@@ -136,12 +128,6 @@ impl Handle {
         }
     }
 
-    /// A handle with the descriptor of a folder that is open already. It makes no call to the mount.
-    pub(super) fn of_folder(volume: Volume, folder: Directory, place: Location) -> Handle {
-        let file = Arc::new(HostFile::sharing(folder.fd, &volume));
-        Handle { inode: folder.inode, ..Handle::with_defaults(volume, file, folder.id, Kind::Directory, place) }
-    }
-
     /// A second handle with the same descriptor, of a file that was just opened.
     fn with_same_descriptor(&self) -> Handle {
         Handle {
@@ -155,7 +141,7 @@ impl Handle {
     }
 
     /// A handle through which nothing has been done yet.
-    fn with_defaults(volume: Volume, file: Arc<HostFile>, id: FileId, kind: Kind, place: Location) -> Handle {
+    pub(crate) fn with_defaults(volume: Volume, file: Arc<HostFile>, id: FileId, kind: Kind, place: Location) -> Handle {
         Handle {
             inode: None,
             first_look: None,
@@ -367,20 +353,35 @@ impl Handle {
         }
         self.volume.write_record(&self.file, self.id, &record)
     }
-}
 
-/// A time as the host wants it; none leaves it as it is.
-pub(super) fn timespec(time: Option<SystemTime>) -> Timespec {
-    let Some(time) = time else { return Timespec { tv_sec: 0, tv_nsec: UTIME_OMIT } };
-    match time.duration_since(UNIX_EPOCH) {
-        Ok(since) => Timespec { tv_sec: since.as_secs().try_into().unwrap_or(i64::MAX), tv_nsec: since.subsec_nanos().into() },
-        Err(before) => {
-            let before = before.duration();
-            let whole = i64::try_from(before.as_secs()).unwrap_or(i64::MAX).saturating_neg();
-            match before.subsec_nanos() {
-                0 => Timespec { tv_sec: whole, tv_nsec: 0 },
-                part => Timespec { tv_sec: whole.saturating_sub(1), tv_nsec: (1_000_000_000 - part).into() },
-            }
+    /// True if clients were using the file through another share when this handle was opened. No
+    /// client may ever change, lock or cache the file through this handle.
+    pub fn is_used_in_other_share(&self) -> bool {
+        self.id.to_bytes()[8..] == STAMP_OF_READ_ONLY.to_le_bytes()
+    }
+
+    /// False if another share has taken the file over since this handle was opened.
+    pub fn still_has_its_id(&self) -> Result<bool> {
+        let facts = identity::synced_facts(&self.file)?;
+        Ok(self.volume.identify(self.file.as_fd(), &facts)? == self.id)
+    }
+
+    /// The path by which the lease table knows the file, and another node opens it again. A path that is too long for the table is given in short names.
+    /// If that is still too long it is cut off: clients can use the file, but another node cannot open it again.
+    pub fn table_path(&self) -> Arc<str> {
+        let path = self.path();
+        let text = path.to_string();
+        if text.len() <= PATH_BYTES_MAX {
+            return text.into();
         }
+        let shortened = |name: &Name| {
+            let short = short_name(name.as_str()).filter(|short| short.len() < name.as_str().len());
+            short.and_then(|short| Name::file(&short).ok()).unwrap_or_else(|| name.clone())
+        };
+        let mut text = SmbPath::of_names(path.names().iter().map(shortened).collect(), self.stream_name()).to_string();
+        while text.len() > PATH_BYTES_MAX {
+            text.pop();
+        }
+        text.into()
     }
 }

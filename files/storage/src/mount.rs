@@ -7,16 +7,24 @@
 pub(crate) mod abilities;
 mod advice;
 pub(crate) mod claims;
+mod control_folders;
 pub(crate) mod declared;
-pub(crate) mod history;
+pub(crate) mod entries;
+pub(crate) mod folder;
+mod folder_time;
+pub(crate) mod hidden_folder;
+pub(crate) mod late_errors;
 pub(crate) mod mount_table;
+pub(crate) mod open_entry;
 pub(crate) mod probe;
 pub(crate) mod probe_turns;
-pub(crate) mod quota;
 pub(crate) mod reach;
-pub(crate) mod shortcomings;
+mod shortcomings;
+pub(crate) mod snapshots;
 pub(crate) mod storage;
+pub(crate) mod tree;
 pub(crate) mod write_cache;
+pub(crate) mod xattr;
 
 use std::fs::File;
 use std::os::fd::{AsFd, IntoRawFd};
@@ -26,15 +34,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::RwLock;
 use rustix::io::Errno;
 
+use self::folder::{open_directory, sync_folder};
+use self::late_errors::LateErrors;
 use self::mount_table::{FileSystem, mounts_of};
 use self::shortcomings::Shortcomings;
-use crate::data::late_errors::LateErrors;
-use crate::error::{Error, Result};
-use crate::metadata::stat::STAT_BLOCK_BYTES;
-use crate::metadata::{identity, xattr};
-use crate::mutation::Mutation;
-use crate::names::directory;
-use crate::sys::{
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::mutation::Mutation;
+use crate::base::stat::{Kind, STAT_BLOCK_BYTES};
+use crate::base::sys::{
     self, Access, Advice, AtFlags, FallocateFlags, FileType, FsWord, Statx, accessat, fadvise, fallocate, fstatfs, fsync,
 };
 
@@ -163,8 +171,8 @@ impl Mount {
     /// A power cut can then leave the entry as open(2) has made it.
     ///
     /// A mount of CephFS caches the permissions of a new file, but not those of a new folder.
-    pub fn caches_permissions_of(&self, kind: crate::Kind) -> bool {
-        self.is_of_ceph() && kind == crate::Kind::File
+    pub fn caches_permissions_of(&self, kind: Kind) -> bool {
+        self.is_of_ceph() && kind == Kind::File
     }
 
     /// True if a `flock` may not reach all nodes, so that they lock through the lease table.
@@ -309,17 +317,17 @@ impl Mount {
 
 fn read_first_entries(folder: impl AsFd) -> Result<()> {
     let mut buffer = Vec::with_capacity(FIRST_ENTRIES_BYTES);
-    sys::list_into(directory::open_directory(folder, ".")?, buffer.spare_capacity_mut()).next().transpose()?;
+    sys::list_into(open_directory(folder, ".")?, buffer.spare_capacity_mut()).next().transpose()?;
     Ok(())
 }
 
 /// Closes a file that was written. Network file systems report failed writes here, and `drop` would discard that error.
-pub(super) fn close(file: impl IntoRawFd) -> Result<()> {
+pub(crate) fn close(file: impl IntoRawFd) -> Result<()> {
     Ok(sys::close(file)?)
 }
 
 /// True if a folder is on a read-only mount, in a read-only subvolume of btrfs, or in a snapshot of CephFS.
-pub(super) fn is_read_only(folder: impl AsFd) -> Result<bool> {
+pub(crate) fn is_read_only(folder: impl AsFd) -> Result<bool> {
     if sys::fstatvfs(&folder)?.f_flag.contains(sys::StatVfsMountFlags::RDONLY) {
         return Ok(true);
     }
@@ -329,7 +337,7 @@ pub(super) fn is_read_only(folder: impl AsFd) -> Result<bool> {
     }
 }
 
-pub(super) fn is_ceph(file: impl AsFd) -> Result<bool> {
+pub(crate) fn is_ceph(file: impl AsFd) -> Result<bool> {
     Ok(mounts_of(file)?.iter().any(|mount| mount.file_system == FileSystem::Ceph))
 }
 
@@ -339,20 +347,20 @@ pub(super) fn is_btrfs(file: impl AsFd) -> Result<bool> {
 
 /// Stores the attributes of the special files in a folder, which fsync(2) cannot take themselves.
 /// On ext4 the sync of any folder commits the whole journal, and spares the data of other files.
-pub(super) fn sync_entries_of(folder: impl AsFd) -> Result<()> {
+pub(crate) fn sync_entries_of(folder: impl AsFd) -> Result<()> {
     if fstatfs(&folder)?.f_type != EXT4 {
         sys::syncfs(&folder)?;
     }
-    crate::data::flush::sync_folder(folder)
+    sync_folder(folder)
 }
 
 /// True on ext4 and XFS, whose quotas the node can read.
-pub(super) fn has_disk_quotas(file: impl AsFd) -> Result<bool> {
+pub(crate) fn has_disk_quotas(file: impl AsFd) -> Result<bool> {
     Ok([EXT4, XFS].contains(&fstatfs(file)?.f_type))
 }
 
 /// True if a file is on a network or FUSE file system.
-pub(super) fn is_remote(file: impl AsFd) -> Result<bool> {
+pub(crate) fn is_remote(file: impl AsFd) -> Result<bool> {
     Ok(!LOCAL.contains(&fstatfs(file)?.f_type))
 }
 
@@ -364,13 +372,13 @@ pub(super) fn punch_behind_end(file: impl AsFd) -> rustix::io::Result<()> {
 /// Has the kernel forget the contents of a file. It keeps pages that are being read, so the caller keeps other threads from reading.
 ///
 /// `O_DIRECT` is no way: GlusterFS accepts an unaligned write with it and fails it later, and aligning would rewrite bytes that another node may be writing.
-pub(super) fn drop_pages(file: impl AsFd) -> Result<()> {
+pub(crate) fn drop_pages(file: impl AsFd) -> Result<()> {
     // Read-ahead would still be under way at the next drop.
     fadvise(&file, 0, None, Advice::Random)?;
     drop_pages_without_read_ahead(file)
 }
 
 /// Like [`drop_pages`], for a descriptor whose read-ahead is off already.
-pub(super) fn drop_pages_without_read_ahead(file: impl AsFd) -> Result<()> {
+pub(crate) fn drop_pages_without_read_ahead(file: impl AsFd) -> Result<()> {
     Ok(fadvise(file, 0, None, Advice::DontNeed)?)
 }

@@ -1,32 +1,26 @@
-//! Names and folders: how a path is found, listed, created, renamed and removed.
+//! Names and folders: how a path or an id leads to a [`Handle`](crate::Handle), and how a name is
+//! listed, made, changed and removed.
 
-pub(crate) mod control_folders;
+mod by_id;
+mod changing;
 pub(crate) mod create;
 pub(crate) mod directory;
-pub(crate) mod entries;
-pub(crate) mod folder_lock;
-pub(crate) mod hidden_folder;
+mod flush;
 pub(crate) mod listing;
-pub(crate) mod listing_attributes;
+mod listing_attributes;
 pub(crate) mod location;
-pub(crate) mod name;
 pub(crate) mod named;
 pub(crate) mod new_special;
 pub(crate) mod object;
-pub(crate) mod open;
-pub(crate) mod open_entry;
-pub(crate) mod packed;
-pub(crate) mod path;
-pub(crate) mod path_length;
-pub(crate) mod pattern;
-pub(crate) mod recycle;
-pub(crate) mod remove;
+mod open;
+mod path_length;
+mod remove;
 pub(crate) mod rename;
-pub(crate) mod short_name;
-pub(crate) mod spelling;
-pub(crate) mod symlinks;
-pub(crate) mod tree;
+mod respell;
+pub(crate) mod special;
+mod symlinks;
 pub(crate) mod unfinished;
-pub(crate) mod unlisted;
+mod unlisted;
 pub(crate) mod unopened;
+mod walk;
 pub(crate) mod window;

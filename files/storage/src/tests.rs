@@ -28,7 +28,7 @@ use std::path::Path;
 use lease::VolumeId;
 use tempfile::TempDir;
 
-use crate::metadata::record::Records;
+use crate::volume::metadata::records::Records;
 use crate::{Attributes, Error, Found, Handle, Kind, Listing, Pattern, Result, SmbPath, Volume};
 
 /// A directory, and two volumes that serve it.

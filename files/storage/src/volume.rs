@@ -1,8 +1,20 @@
-//! A directory of the host as the volume of a share.
+//! A directory of the host as the volume of a share: what the node remembers and locks of it, and
+//! what it stores beside its files.
 
+pub(crate) mod cache;
+pub(crate) mod charges;
+pub(crate) mod cluster;
+pub(crate) mod folder_syncs;
+pub(crate) mod graveyard;
+pub(crate) mod history;
+pub(crate) mod inline;
+pub(crate) mod locks;
+pub(crate) mod metadata;
+pub(crate) mod places;
+pub(crate) mod streams;
 mod version;
-mod walk;
 
+use std::collections::HashSet;
 use std::os::fd::{AsFd, OwnedFd};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -12,26 +24,25 @@ use std::time::{Duration, Instant};
 use lease::{FileId, VolumeId};
 use parking_lot::Mutex;
 
-use crate::cache::Items;
-use crate::cache::name_cache::NameCache;
-use crate::cluster::Cluster;
-use crate::data::folder_syncs::{FolderSyncs, SyncQueue};
-use crate::error::{Error, Result};
-use crate::metadata::generation::Generations;
-use crate::metadata::graveyard::Graveyard;
-use crate::metadata::handle_index::HandleIndex;
-use crate::metadata::host_owned::NodeUser;
-use crate::metadata::identity;
-use crate::metadata::record::Records;
-use crate::metadata::unix::HostView;
-use crate::mount::{self, Mount};
-use crate::names::hidden_folder;
-use crate::names::unlisted::Unlisted;
-use crate::snapshots::Snapshots;
-use crate::sys::{self, CWD, Mode, OFlags, Statx, fstatvfs, openat};
-use crate::threads::in_process_lock::InProcessLocks;
-use crate::threads::latency::Latency;
-use crate::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
+use self::cache::item::Items;
+use self::cache::name_cache::NameCache;
+use self::cluster::Cluster;
+use self::folder_syncs::{FolderSyncs, SyncQueue};
+use self::graveyard::Graveyard;
+use self::metadata::generation::Generations;
+use self::metadata::node_user::NodeUser;
+use self::metadata::records::Records;
+use self::places::HandleIndex;
+use self::version::Snapshots;
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::name::Name;
+use crate::base::sys::{self, Statx, fstatvfs};
+use crate::base::threads::in_process_lock::InProcessLocks;
+use crate::base::threads::latency::Latency;
+use crate::base::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads};
+use crate::mount::folder::open_root;
+use crate::mount::{self, Mount, hidden_folder, is_ceph};
 
 /// The volume of a share: one directory of the host and what is below it.
 ///
@@ -56,7 +67,9 @@ struct Inner {
     threads: Threads,
     name_cache: NameCache,
     in_process_locks: Arc<InProcessLocks>,
-    unlisted: Unlisted,
+    /// The entries that listings leave out and that the log has named, each with its folder.
+    unlisted: Mutex<HashSet<(FileId, Name)>>,
+    is_on_ceph: OnceLock<bool>,
     handle_index: HandleIndex,
     snapshots: Snapshots,
     /// Set if this is a snapshot of another volume.
@@ -89,6 +102,18 @@ pub struct Setting {
     pub cluster: Option<Arc<dyn Cluster>>,
     /// Symbolic links are followed if their target is in the share.
     pub follow_symlinks: bool,
+}
+
+/// How a volume treats the permissions and names of the host.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum HostView {
+    /// Only the access lists that clients set count.
+    #[default]
+    Windows,
+    /// Owners, modes and POSIX ACLs count. Each security descriptor that the volume gives is an encoded [`UnixRights`].
+    Unix,
+    /// Also, a file whose name begins with a dot has the attribute HIDDEN.
+    UnixHidingDotFiles,
 }
 
 /// Sizes of a volume (MS-FSCC 2.5.3, 2.5.4).
@@ -186,7 +211,8 @@ impl Volume {
             threads,
             name_cache: NameCache::new(),
             in_process_locks: Arc::default(),
-            unlisted: Unlisted::default(),
+            unlisted: Mutex::default(),
+            is_on_ceph: OnceLock::new(),
             handle_index: HandleIndex::default(),
             snapshots: Snapshots::default(),
             past: None,
@@ -364,7 +390,11 @@ impl Volume {
         &self.0.snapshots
     }
 
-    pub(super) fn unlisted(&self) -> &Unlisted {
+    pub(super) fn root_id(&self) -> &Mutex<Option<FileId>> {
+        &self.0.root_id
+    }
+
+    pub(super) fn unlisted(&self) -> &Mutex<HashSet<(FileId, Name)>> {
         &self.0.unlisted
     }
 
@@ -397,9 +427,15 @@ impl Volume {
     pub(super) fn root_fd(&self) -> &OwnedFd {
         &self.0.root
     }
-}
 
-/// Opens the folder that a share's configuration names.
-pub(super) fn open_root(path: &Path) -> Result<OwnedFd> {
-    Ok(openat(CWD, path, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?)
+    /// True if new entries are marked until they are finished. Only in a cluster does another node
+    /// remove what a lost one has left.
+    pub(crate) fn marks_unfinished_files(&self) -> bool {
+        self.cluster().is_some()
+    }
+
+    pub(super) fn is_on_ceph(&self) -> Result<bool> {
+        let known = &self.0.is_on_ceph;
+        known.get().copied().map_or_else(|| is_ceph(self.root_fd()).map(|is| *known.get_or_init(|| is)), Ok)
+    }
 }

@@ -4,10 +4,10 @@ use std::fs::File;
 
 use rustix::io::Errno;
 
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::sys::{self, SeekFrom, copy_file_range};
 use crate::handle::Handle;
-use crate::metadata::identity;
-use crate::sys::{self, SeekFrom, copy_file_range};
 
 impl Handle {
     /// Copies so many bytes of another file, or of this one, which may then lie on disk once for both. As they were when it began: pieces that

@@ -9,11 +9,11 @@ use std::ops::Range;
 use rustix::io::Errno;
 
 use super::write::set_written;
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::stat::STAT_BLOCK_BYTES;
+use crate::base::sys::{FallocateFlags, SeekFrom, Statx, fallocate, seek};
 use crate::handle::Handle;
-use crate::metadata::identity;
-use crate::metadata::stat::STAT_BLOCK_BYTES;
-use crate::sys::{FallocateFlags, SeekFrom, Statx, fallocate, seek};
 use crate::volume::Space;
 
 /// Reservations below this size skip the quota check, because reading quotas can start a program.

@@ -4,10 +4,10 @@ use std::fs::File;
 
 use rustix::io::Errno;
 
-use crate::error::Result;
+use crate::base::attributes::Attributes;
+use crate::base::error::Result;
+use crate::base::sys::{self, FallocateFlags, SeekFrom, fallocate, seek};
 use crate::handle::Handle;
-use crate::metadata::attributes::Attributes;
-use crate::sys::{self, FallocateFlags, SeekFrom, fallocate, seek};
 
 /// Zeroes that are written at once, in bytes.
 const ZEROES: usize = 1 << 20;

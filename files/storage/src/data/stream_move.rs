@@ -3,21 +3,16 @@
 //! The unnamed stream is the file itself, so its data has to be copied. The copy of a named stream is a draft, which no client sees
 //! until it is complete.
 
-use lease::{FileId, FileKey};
+use lease::FileKey;
 
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
+use crate::base::name::Name;
+use crate::base::sys::{Mode, OFlags, openat, renameat};
 use crate::handle::Handle;
-use crate::names::directory::{self, OpenEntry};
-use crate::names::folder_lock::Guarded;
-use crate::names::hidden_folder;
-use crate::names::name::Name;
-use crate::sys::{AtFlags, Mode, OFlags, openat, renameat, unlinkat};
-use crate::volume::Volume;
-
-/// A file has one draft at most. The next rename, or the deletion of the file, removes a draft that a dead node has left.
-fn draft_name(file: FileId) -> String {
-    format!("{file}.draft")
-}
+use crate::mount::hidden_folder;
+use crate::mount::open_entry::OpenEntry;
+use crate::volume::locks::Guarded;
+use crate::volume::streams::{draft_name, find_stream};
 
 impl Handle {
     /// Opens a stream of this handle's file; without a name, the unnamed one. The new handle keeps the times that this one keeps.
@@ -50,7 +45,7 @@ impl Handle {
         let name = self.stream_name().ok_or(Error::InvalidParameter)?;
         let directory = self.volume.stream_directory(self.id)?.ok_or(Error::NotFound)?;
         let lock = self.volume.exclusive(&directory, self.id, Guarded::Streams)?;
-        let occupant = directory::find_stream(self.volume.mount(), &directory, &name)?;
+        let occupant = find_stream(self.volume.mount(), &directory, &name)?;
         let place = |name: &Name| renameat(self.volume.streams(), draft_name(self.id), &directory, name.on_host());
         let Some((other, _)) = occupant else {
             self.volume.check_room_for_stream(&directory, &name)?;
@@ -75,15 +70,5 @@ impl Handle {
     /// Refuses changes of data through this handle, or allows them again. Waits for the changes that are under way.
     pub fn set_moving(&self, moving: bool) {
         *self.is_moving.write() = moving;
-    }
-}
-
-impl Volume {
-    pub(crate) fn remove_draft(&self, file: FileId) -> Result<()> {
-        let name = Name::stream(&draft_name(file))?;
-        match self.remove_stream(self.streams(), &name, || unlinkat(self.streams(), name.on_host(), AtFlags::empty())) {
-            Err(Error::NotFound) => Ok(()),
-            removed => removed,
-        }
     }
 }

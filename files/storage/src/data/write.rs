@@ -5,11 +5,12 @@ use std::sync::atomic::Ordering;
 
 use rustix::io::Errno;
 
-use crate::error::{Error, Result};
-use crate::handle::{Handle, timespec};
-use crate::metadata::identity;
-use crate::mutation::Mutation;
-use crate::sys::{self, Statx, Timespec, Timestamps, UTIME_NOW, futimens};
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::mutation::Mutation;
+use crate::base::stat::timespec;
+use crate::base::sys::{self, Statx, Timespec, Timestamps, UTIME_NOW, futimens};
+use crate::handle::Handle;
 
 /// A longer write holds the lock of its file for a noticeable time.
 const SPINS_FROM_BYTES: usize = 64 << 10;

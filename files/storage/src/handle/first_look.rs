@@ -10,13 +10,13 @@ use std::time::Duration;
 use lease::FileId;
 
 use super::Handle;
-use crate::error::Result;
-use crate::metadata::identity;
-use crate::metadata::record::Record;
-use crate::metadata::stat::{Kind, Stat, time_of};
+use crate::base::error::Result;
+use crate::base::formats::record::Record;
+use crate::base::identity;
+use crate::base::stat::{Kind, Stat, time_of};
+use crate::base::sys::Statx;
 use crate::mount::Cache;
-use crate::names::directory::OpenEntry;
-use crate::sys::Statx;
+use crate::mount::open_entry::OpenEntry;
 use crate::volume::Volume;
 
 /// A younger change time may stay the same at the next change. Kernels have coarse clocks, and the

@@ -9,14 +9,14 @@ use rustix::io::Errno;
 use super::Mount;
 use super::advice::remedy;
 use super::declared::Declared;
+use super::folder::open_root;
 use super::probe::{Defect, PROBE_XATTR, Probe, RENAMED, open, present};
-use super::shortcomings::Shortcomings;
+use super::shortcomings::{Shortcomings, works};
 use super::storage::Storage;
-use crate::error::{Error, Result};
-use crate::metadata::identity;
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::sys::{OFlags, RenameFlags, XattrFlags, fsetxattr, fsync, renameat_with};
 use crate::mount;
-use crate::sys::{OFlags, RenameFlags, XattrFlags, fsetxattr, fsync, renameat_with};
-use crate::volume::open_root;
 
 /// Sizes of extended attributes that are tried, in bytes.
 const XATTR_SIZES: [usize; 4] = [60_000, 3072, 1024, 256];
@@ -132,15 +132,6 @@ impl Abilities {
             mount.note_tried(self.punches, self.attribute_blocks);
             *mount.shortcomings.write() = self.shortcomings;
         }
-    }
-}
-
-/// False if the file system lacks a call. Any other error leaves that unknown, and is returned.
-pub(super) fn works(result: Result<()>) -> Result<bool> {
-    match result {
-        Ok(()) => Ok(true),
-        Err(Error::Unsupported | Error::InvalidParameter | Error::AccessDenied) => Ok(false),
-        Err(error) => Err(error),
     }
 }
 

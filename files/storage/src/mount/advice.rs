@@ -8,7 +8,7 @@ use super::abilities::Abilities;
 use super::mount_table::FileSystem::{self, Ceph, Gluster, Moose, Nfs, Rclone, Seaweed};
 use super::mount_table::all_mounts;
 use super::probe::Defect::{self, InodesDiffer, NoAttributes, NoSync, StaleAttributes, StaleData, StaleNames};
-use crate::error::Error;
+use crate::base::error::Error;
 
 const OF_RCLONE: &str = "a mount of rclone cannot hold a share, because it has no extended attributes and does not show \
                          other mounts' changes in time: copy the files to a disk or to a cluster file system";

@@ -12,16 +12,14 @@ use std::path::Path;
 
 use rustix::io::Errno;
 
-use crate::data::flush::sync_folder;
-use crate::error::Result;
-use crate::metadata::identity;
-use crate::mount::Mount;
-use crate::names::directory::open_directory;
-use crate::names::entries::look_up_again;
-use crate::names::hidden_folder::{self, HIDDEN};
-use crate::names::name::Name;
-use crate::sys::{self, AtFlags, CWD, StatxFlags, unlinkat};
-use crate::volume::open_root;
+use super::Mount;
+use super::entries::look_up_again;
+use super::folder::{open_directory, open_root, sync_folder};
+use super::hidden_folder::{self, HIDDEN};
+use crate::base::error::Result;
+use crate::base::identity;
+use crate::base::name::Name;
+use crate::base::sys::{self, AtFlags, CWD, StatxFlags, unlinkat};
 
 const CLUSTERS: &str = "clusters";
 const SLOW_PREFIX: &str = "slow-";

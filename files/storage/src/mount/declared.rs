@@ -4,7 +4,7 @@ use std::os::fd::AsFd;
 
 use super::mount_table::{FileSystem, mounts_of};
 use super::storage::{CephMount, Storage};
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
 
 /// The translators of a GlusterFS mount, below its top.
 const GLUSTER_GRAPH: &str = ".meta/graphs/active/volfile";

@@ -5,8 +5,8 @@ use std::os::fd::AsFd;
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 
-use crate::error::Result;
-use crate::metadata::identity;
+use crate::base::error::Result;
+use crate::base::identity;
 
 /// The file systems that need special treatment, or their own advice.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

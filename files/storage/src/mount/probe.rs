@@ -9,19 +9,17 @@ use std::path::Path;
 
 use rustix::io::Errno;
 
+use super::entries::{is_listed, look_up_again};
+use super::folder::{open_directory, open_root};
 use super::probe_turns::{self, ProbeTurns, TURNS};
-use super::{Cache, Caches, Mount};
-use crate::error::{Error, Result};
-use crate::metadata::identity;
-use crate::mount;
-use crate::names::directory::open_directory;
-use crate::names::entries::{is_listed, look_up_again};
-use crate::names::hidden_folder;
-use crate::names::name::Name;
-use crate::sys::{
+use super::{Cache, Caches, Mount, hidden_folder};
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::name::Name;
+use crate::base::sys::{
     self, AtFlags, FlockOperation, Mode, OFlags, XattrFlags, fgetxattr, flock, fsetxattr, openat, renameat, unlinkat,
 };
-use crate::volume::open_root;
+use crate::mount;
 
 /// The other node overwrites this file without changing its size.
 pub(crate) const OVERWRITTEN: &str = "overwritten";

@@ -5,13 +5,13 @@
 use std::fs::File;
 use std::os::fd::OwnedFd;
 
+use super::entries::{is_listed, look_up_again};
 use super::probe::{Defect, OVERWRITTEN, number_at, open, present};
 use super::{Cache, Mount};
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
+use crate::base::name::Name;
+use crate::base::sys::{self, OFlags, renameat};
 use crate::mount;
-use crate::names::entries::{is_listed, look_up_again};
-use crate::names::name::Name;
-use crate::sys::{self, OFlags, renameat};
 
 /// Turns in one probe. The last one only reads.
 pub const TURNS: u32 = 5;

@@ -11,10 +11,11 @@ use std::sync::Arc;
 
 use rustix::io::Errno;
 
+use super::hidden_folder::{HIDDEN, unused_name};
 use super::mount_table::{MountTable, Place};
-use crate::error::{Error, Result};
-use crate::names::hidden_folder::{HIDDEN, unused_name};
-use crate::sys::{self, AtFlags, CWD, Mode, OFlags};
+use crate::base::error::{Error, Result};
+use crate::base::sys::{self, AtFlags, CWD, Mode, OFlags};
+use crate::mount;
 
 /// All folders that the clients of one share can get to.
 #[derive(Debug)]
@@ -126,7 +127,7 @@ fn shows_new_file(written: &Path, read: &Path) -> Result<bool> {
     let folder = if inode_at(&written.join(HIDDEN))?.is_some() { HIDDEN } else { "" };
     let name = Path::new(folder).join(unused_name());
     let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
-    super::close(File::from(sys::open(written.join(&name), flags, Mode::RUSR)?))?;
+    mount::close(File::from(sys::open(written.join(&name), flags, Mode::RUSR)?))?;
     let found = inode_at(&read.join(&name));
     sys::unlinkat(CWD, written.join(&name), AtFlags::empty())?;
     Ok(found?.is_some())

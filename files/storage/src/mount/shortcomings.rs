@@ -4,11 +4,10 @@ use std::fs::File;
 use std::os::fd::OwnedFd;
 
 use super::Mount;
-use super::abilities::works;
-use crate::error::{Error, Result};
-use crate::metadata::identity;
-use crate::names::name::Name;
-use crate::sys::{AtFlags, Gid, Mode, Uid, fchmod, fchown, mkdirat, renameat, unlinkat};
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::name::Name;
+use crate::base::sys::{AtFlags, Gid, Mode, Uid, fchmod, fchown, mkdirat, renameat, unlinkat};
 
 /// The uid and gid that the probe gives its file.
 const OTHER_OWNER: u32 = 65534;
@@ -80,5 +79,14 @@ impl Mount {
 
     pub(crate) fn renumbers(&self) -> bool {
         self.shortcomings.read().renumbers
+    }
+}
+
+/// False if the file system lacks a call. Any other error leaves that unknown, and is returned.
+pub(super) fn works(result: Result<()>) -> Result<bool> {
+    match result {
+        Ok(()) => Ok(true),
+        Err(Error::Unsupported | Error::InvalidParameter | Error::AccessDenied) => Ok(false),
+        Err(error) => Err(error),
     }
 }

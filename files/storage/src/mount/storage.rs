@@ -7,8 +7,8 @@ use rustix::io::Errno;
 
 use super::mount_table::{FileSystem, MountEntry, all_mounts, mounts_of_device};
 use super::write_cache::WriteCache;
-use crate::error::Result;
-use crate::sys::{AtFlags, CWD, Mode, OFlags, StatxFlags, fgetxattr, open, statx};
+use crate::base::error::Result;
+use crate::base::sys::{AtFlags, CWD, Mode, OFlags, StatxFlags, fgetxattr, open, statx};
 
 /// The storage behind a mount.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -8,13 +8,12 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use super::folder::{open_root, sync_folder};
+use super::hidden_folder::{self, HIDDEN};
 use super::mount_table::all_mounts;
-use crate::data::flush::sync_folder;
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
+use crate::base::sys::{self, AtFlags, Mode, OFlags, major, minor, openat, syncfs, unlinkat};
 use crate::mount;
-use crate::names::hidden_folder::{self, HIDDEN};
-use crate::sys::{self, AtFlags, Mode, OFlags, major, minor, openat, syncfs, unlinkat};
-use crate::volume::open_root;
 
 /// A file in the hidden folder of a share on a local disk. The file has the id of the cache through
 /// which nodes have last served the share.

@@ -3,26 +3,27 @@
 use rustix::io::Errno;
 use rustix::process::{Gid, getegid, geteuid, getgroups};
 
-use super::directory::{self, Directory, OpenEntry};
-use super::name::{Case, Name};
+use super::changing::Changing;
+use super::directory::Directory;
 use super::named::Announce;
-use super::path::{SmbPath, StreamPart};
-use super::unfinished::{OWNER_EXECUTES, looks_unfinished, unfinished_mode};
-use crate::cache::cached_names::Inode;
-use crate::cache::name_cache::Changing;
-use crate::error::{Error, Result};
+use crate::base::attributes::Attributes;
+use crate::base::error::{Error, Result};
+use crate::base::formats::bundle::{BUNDLED_DESCRIPTOR_BYTES_MAX, Bundle};
+use crate::base::formats::record::Record;
+use crate::base::formats::unix_rights::{OWNER_EXECUTES, UnixChange, inherited_setgid, looks_unfinished, unfinished_mode};
+use crate::base::identity::{self, Inode};
+use crate::base::location::Location;
+use crate::base::name::{Case, Name};
+use crate::base::path::{SmbPath, StreamPart};
+use crate::base::stat::{Kind, time_of};
+use crate::base::sys::{AtFlags, Mode, OFlags, fchmod, mkdirat, openat, renameat, unlinkat};
+use crate::base::threads::user_ids::FileIds;
+use crate::handle::Handle;
 use crate::handle::first_look::{FirstLook, JustOpened};
-use crate::handle::{Handle, Location};
-use crate::metadata::attributes::Attributes;
-use crate::metadata::bundle::{BUNDLED_DESCRIPTOR_BYTES_MAX, Bundle};
-use crate::metadata::extra::Extra;
-use crate::metadata::identity;
-use crate::metadata::record::Record;
-use crate::metadata::stat::{Kind, time_of};
-use crate::metadata::unix::{UnixChange, inherited_setgid};
-use crate::sys::{AtFlags, Mode, OFlags, fchmod, mkdirat, openat, renameat, unlinkat};
-use crate::thread_ids::FileIds;
+use crate::mount::folder::open_directory;
+use crate::mount::open_entry::OpenEntry;
 use crate::volume::Volume;
+use crate::volume::metadata::records::Extra;
 
 /// The name of a folder while a node gives it its permissions. The node holds the lock of the folder above, so one name is enough.
 const UNFINISHED: &str = ".tenure-new-folder";
@@ -307,7 +308,7 @@ fn make_entry(parent: &Directory, name: &Name, kind: Kind, mode: Mode) -> Result
         }
         Kind::Directory => {
             mkdirat(parent, name.on_host(), mode).map_err(no_parent)?;
-            directory::open_directory(parent, name.on_host())?
+            open_directory(parent, name.on_host())?
         }
     };
     OpenEntry::new(fd, true)

@@ -8,28 +8,23 @@ use std::sync::Arc;
 use lease::FileId;
 use rustix::io::Errno;
 
-use super::folder_lock::Guarded;
-use super::hidden_folder;
-use super::name::{Case, Name};
-pub(crate) use super::open_entry::{OpenEntry, open_entry};
-use crate::cache::Item;
-use crate::cache::cached_names::{CachedName, Inode, OpenFolder};
-use crate::cache::name_cache::{Changing, ENTRIES_MIN, Presence};
-use crate::data::late_errors::LateErrors;
-use crate::error::{Error, Result};
-use crate::metadata::identity;
-use crate::metadata::large_attributes::holds_attributes;
-use crate::metadata::stat::Kind;
-use crate::mount::{Cache, Mount};
-use crate::mutation::Mutation;
-use crate::sys::{self, FileType, Mode, OFlags, Statx, openat};
+use super::changing::Changing;
+use crate::base::error::{Error, Result};
+use crate::base::identity::{self, Inode};
+use crate::base::mutation::Mutation;
+use crate::base::name::{Case, Name};
+use crate::base::short_name::{former_short_name, is_made, of_illegal, short_name};
+use crate::base::stat::Kind;
+use crate::base::sys::{self, FileType, Statx};
+use crate::mount::folder::{ATTEMPTS_MAX, find_with, names, open_directory, scan};
+use crate::mount::late_errors::LateErrors;
+use crate::mount::open_entry::{OpenEntry, open_entry};
+use crate::mount::{Cache, hidden_folder};
 use crate::volume::Volume;
-
-/// How often an entry is looked for that was there a moment ago: it may have been renamed meanwhile.
-const ATTEMPTS_MAX: usize = 4;
-
-/// Bytes of entries that are asked of the host at a time while a name is looked for, at least and at most.
-const SCAN_BYTES: (u64, u64) = (8 << 10, 64 << 10);
+use crate::volume::cache::cached_names::{CachedName, OpenFolder};
+use crate::volume::cache::item::Item;
+use crate::volume::cache::name_cache::{ENTRIES_MIN, Presence};
+use crate::volume::locks::Guarded;
 
 /// An open directory of the host.
 #[derive(Debug)]
@@ -187,12 +182,12 @@ impl Directory {
             CachedName::Absent => return Ok(None),
             CachedName::Unknown => {}
         }
-        let mut reading = match self.volume.name_cache().presence(self, name) {
+        let mut reading = match self.volume.name_cache().presence(&self.fd, self.id, name) {
             Presence::Absent => return Ok(None),
             Presence::Possible => None,
             // A dated copy is writable, and must not get the node's mark.
             Presence::Unknown if self.volume.is_read_only() => None,
-            Presence::Unknown => self.volume.name_cache().read(self),
+            Presence::Unknown => self.volume.name_cache().read(&self.fd, self.id),
         };
         let mut entries = 0;
         let found = Directory::read_entries(item.as_deref(), |note| {
@@ -204,7 +199,7 @@ impl Directory {
                 }
             })
         })?;
-        self.volume.name_cache().was_read(self, entries, reading);
+        self.volume.name_cache().was_read(self.id, entries, reading);
         Ok(found)
     }
 
@@ -230,7 +225,7 @@ impl Directory {
 
     /// Keeps other servers from changing the names in it, until the result is dropped.
     pub(crate) fn changing(&self) -> Result<Changing<'_>> {
-        Ok(Changing::begin(self, self.volume.name_cache(), self.volume.exclusive(self, self.id, Guarded::Names)?))
+        Ok(Changing::begin(self, self.volume.exclusive(self, self.id, Guarded::Names)?))
     }
 
     /// Notes a name that was added to it, under the lock of [`changing`](Directory::changing).
@@ -242,7 +237,7 @@ impl Directory {
         let is_small = |item: &Item| item.facts().names.count().is_some_and(|count| count < ENTRIES_MIN / 2);
         let small = item.as_deref().filter(|item| is_small(item));
         let is_unmarked = small.is_some_and(|item| std::mem::replace(&mut item.facts().names.is_unmarked, true));
-        self.volume.name_cache().added(self, name, is_unmarked);
+        self.volume.name_cache().added(&self.fd, self.id, name, is_unmarked);
         self.volume.mount().note_folder_changed(self);
     }
 
@@ -270,7 +265,7 @@ impl Directory {
             |facts, (folder, actual)| {
                 // A short name can come to mean another folder without any change to this one.
                 if name.same(actual.as_str())
-                    && let Some(kept) = OpenFolder::new(folder, Some(actual.clone()))
+                    && let Some(kept) = OpenFolder::new(&folder.fd, folder.id, folder.inode, Some(actual.clone()))
                 {
                     facts.names.keep_folder(name, kept);
                 }
@@ -365,78 +360,29 @@ impl Directory {
         }
         Ok(true)
     }
-}
 
-/// Opens a directory of an open directory; a symbolic link is refused.
-pub(crate) fn open_directory(parent: impl AsFd, name: impl rustix::path::Arg) -> std::result::Result<OwnedFd, Errno> {
-    openat(parent, name, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())
-}
-
-/// The entry of just that name, else the first in order of those that differ in case only. What is neither a file nor a directory is
-/// found too: its name is taken.
-pub(crate) fn find_stream(mount: &Mount, directory: &OwnedFd, name: &Name) -> Result<Option<(Name, Statx)>> {
-    let found = find_with(name, |name| mount.entry(directory, None, name), |name| scan(directory, name, Name::stream, |_, _| ()))?;
-    Ok(found.filter(|(name, _)| !holds_attributes(name)))
-}
-
-/// The same, where `in_other_case` finds the names that differ in case.
-fn find_with(
-    name: &Name,
-    entry: impl Fn(&Name) -> Result<Statx>,
-    in_other_case: impl Fn(&Name) -> Result<Option<Name>>,
-) -> Result<Option<(Name, Statx)>> {
-    let mut name = name.clone();
-    for _ in 0..ATTEMPTS_MAX {
-        match entry(&name) {
-            Ok(facts) => return Ok(Some((name, facts))),
-            Err(Error::NotFound) => match in_other_case(&name)? {
-                Some(other) => name = other,
-                None => return Ok(None),
-            },
-            Err(error) => return Err(error),
+    /// The name of the one entry whose short name this is. None if several names have it, unless those differ only by case.
+    pub(super) fn by_short_name(&self, short: &Name) -> Result<Option<Name>> {
+        if !is_made(short) {
+            return Ok(None);
         }
+        let (mut current, mut former, mut exact) = (Vec::new(), Vec::new(), Vec::new());
+        for name in self.names()? {
+            let name = name?;
+            let text = name.as_str();
+            if short.same(short_name(text).as_deref().unwrap_or(text)) {
+                current.push(name);
+            } else if !text.is_ascii() && former_short_name(text).is_some_and(|former| short.same(&former)) {
+                former.push(name);
+            } else if short.same(&of_illegal(name.host_bytes())) {
+                exact.push(name);
+            }
+        }
+        let found = [current, former, exact].into_iter().find(|found| !found.is_empty()).unwrap_or_default();
+        Ok(found
+            .iter()
+            .min()
+            .filter(|first| found.iter().all(|other| lease::case::same(&other.host_text(), &first.host_text())))
+            .cloned())
     }
-    Ok(None)
-}
-
-/// The first in order of the names that differ in case only: all processes choose the same.
-///
-/// A client that makes a file waits for this, so entries are compared where the host put them. `note` is given each.
-fn scan(
-    directory: &impl AsFd,
-    name: &Name,
-    parse: fn(&str) -> Result<Name>,
-    mut note: impl FnMut(&CStr, Inode),
-) -> Result<Option<Name>> {
-    let mut first: Option<Name> = None;
-    // An entry may take twice as much there as in the directory.
-    let bytes = identity::facts(directory)?.stx_size.saturating_mul(2).clamp(SCAN_BYTES.0, SCAN_BYTES.1);
-    let mut buffer = Vec::with_capacity(usize::try_from(bytes).unwrap_or_default());
-    let mut entries = sys::list_into(open_directory(directory, ".")?, buffer.spare_capacity_mut());
-    while let Some(entry) = entries.next() {
-        let entry = entry?;
-        note(entry.file_name(), Inode { number: entry.ino(), kind: entry.file_type() });
-        if !name.same_bytes(entry.file_name().to_bytes()) {
-            continue;
-        }
-        let Some(other) = Name::of_host(entry.file_name(), parse) else { continue };
-        if first.as_ref().is_none_or(|first| other < *first) {
-            first = Some(other);
-        }
-    }
-    Ok(first)
-}
-
-/// The names in an open directory, as clients see them.
-pub(crate) fn names(directory: impl AsFd, parse: fn(&str) -> Result<Name>) -> Result<impl Iterator<Item = Result<Name>>> {
-    let entries = sys::list(directory)?;
-    Ok(entries.filter_map(move |entry| match entry {
-        Ok(entry) => Name::of_host(entry.file_name(), parse).map(Ok),
-        Err(errno) => Some(Err(errno.into())),
-    }))
-}
-
-/// The names of the streams in the folder of one file's streams.
-pub(crate) fn stream_names(directory: impl AsFd) -> Result<impl Iterator<Item = Result<Name>>> {
-    Ok(names(directory, Name::stream)?.filter(|name| !name.as_ref().is_ok_and(holds_attributes)))
 }

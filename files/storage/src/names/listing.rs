@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use lease::FileId;
 
 use super::listing_attributes::{self, Listed};
-use super::name::Name;
-use super::pattern::Pattern;
-use super::short_name;
 use super::window::WindowBuilder;
-use crate::cluster::Term;
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
+use crate::base::name::Name;
+use crate::base::pattern::Pattern;
+use crate::base::short_name;
+use crate::base::stat::{Kind, Stat};
 use crate::handle::Handle;
-use crate::metadata::stat::{Kind, Stat};
+use crate::volume::cluster::Term;
 
 /// Names that a listing holds at a time. A larger directory is read several times.
 pub const LISTING_NAMES_MAX: usize = 16_384;

@@ -2,23 +2,21 @@
 
 use std::thread;
 
-use super::entries;
 use super::listing::Entry;
-use super::name::Name;
-use super::object::Special;
-use super::open::kind_of;
+use super::special::Special;
 use super::unopened::UnopenedFile;
-use crate::cluster::Term;
-use crate::error::{Error, Result};
+use crate::base::attributes::Attributes;
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::name::Name;
+use crate::base::stat::{Kind, Stat, kind_of};
+use crate::base::sys::{FileType, Statx};
+use crate::base::threads::generation::Generation;
+use crate::base::threads::{CommonThread, Threads};
 use crate::handle::Handle;
-use crate::metadata::attributes::Attributes;
-use crate::metadata::identity;
-use crate::metadata::stat::{Kind, Stat};
-use crate::mount::Cache;
-use crate::sys::{FileType, Statx};
-use crate::threads::generation::Generation;
-use crate::threads::{CommonThread, Threads};
+use crate::mount::{Cache, entries};
 use crate::volume::Volume;
+use crate::volume::cluster::Term;
 
 /// Threads that look up the entries of one listing, and the entries that are worth a thread.
 const THREADS: usize = 4;

@@ -4,14 +4,16 @@ use std::sync::Arc;
 
 use lease::FileId;
 
-use super::directory::{self, Directory};
-use super::name::Name;
-use super::path::SmbPath;
-use crate::error::{Error, Result};
-use crate::handle::{Handle, Location};
-use crate::metadata::identity;
-use crate::metadata::stat::Kind;
-use crate::sys::{FileType, Statx};
+use super::directory::Directory;
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::location::Location;
+use crate::base::name::Name;
+use crate::base::path::SmbPath;
+use crate::base::stat::Kind;
+use crate::base::sys::{FileType, Statx};
+use crate::handle::Handle;
+use crate::mount::open_entry;
 use crate::volume::Volume;
 
 /// How often a file is looked for that others rename meanwhile.
@@ -221,7 +223,7 @@ impl Volume {
         if let Some((id, _)) = self.cached_inode(facts) {
             return Ok(Some(id));
         }
-        let opened = directory::open_entry(parent, name, identity::file_type(facts), false);
+        let opened = open_entry::open_entry(parent, name, identity::file_type(facts), false);
         match opened.and_then(|opened| self.id_of(&opened.fd, &opened.facts)) {
             Err(Error::NotFound) => Ok(None),
             id => id.map(Some),

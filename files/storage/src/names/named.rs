@@ -6,16 +6,16 @@ use std::sync::Arc;
 use lease::FileId;
 
 use super::directory::Directory;
-use super::name::Name;
-use super::object::Special;
-use super::path::SmbPath;
-use crate::data::flush::sync_folder;
-use crate::data::folder_syncs::SyncQueue;
-use crate::error::{Error, Result};
+use super::special::Special;
+use crate::base::error::{Error, Result};
+use crate::base::name::Name;
+use crate::base::path::SmbPath;
+use crate::base::stat::Kind;
+use crate::base::sys::Statx;
 use crate::handle::Handle;
-use crate::metadata::stat::Kind;
-use crate::sys::Statx;
+use crate::mount::folder::sync_folder;
 use crate::volume::Volume;
+use crate::volume::folder_syncs::SyncQueue;
 
 /// A name in a folder.
 #[derive(Debug, Clone, PartialEq, Eq)]

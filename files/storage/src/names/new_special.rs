@@ -1,20 +1,20 @@
 //! Makes symbolic links, pipes, sockets and devices.
 
+use super::changing::Changing;
 use super::create::no_parent;
 use super::directory::Directory;
-use super::name::{Case, Name};
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
-use super::object::{Object, Special, SpecialKind, open_special};
+use super::object::Object;
 use super::open::OpenMode;
-use super::path::SmbPath;
-use crate::cache::cached_names::Inode;
-use crate::cache::name_cache::Changing;
-use crate::error::{Error, Result};
+use super::special::{Special, SpecialKind, open_special};
+use crate::base::error::{Error, Result};
+use crate::base::formats::unix_rights::UnixChange;
+use crate::base::identity::{self, Inode};
+use crate::base::name::{Case, Name};
+use crate::base::path::SmbPath;
+use crate::base::stat::Kind;
+use crate::base::sys::{AtFlags, FileType, Mode, makedev, mknodat, renameat, symlinkat, unlinkat};
 use crate::handle::Handle;
-use crate::metadata::identity;
-use crate::metadata::stat::Kind;
-use crate::metadata::unix::UnixChange;
-use crate::sys::{AtFlags, FileType, Mode, makedev, mknodat, renameat, symlinkat, unlinkat};
 use crate::volume::Volume;
 
 /// The name of a special file before it replaces another entry. The node holds the folder's lock,

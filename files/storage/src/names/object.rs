@@ -3,26 +3,28 @@
 use std::os::fd::OwnedFd;
 
 use lease::FileId;
-use xxhash_rust::xxh3::xxh3_64;
 
-use super::directory::{self, Directory};
+use super::directory::Directory;
 use super::location::unless_replaced;
-use super::name::{Case, Name};
 use super::named::{Link, Named};
 use super::open::OpenMode;
-use super::path::SmbPath;
 use super::rename::Relocation;
-use crate::error::{Error, Result};
+use super::special::{Special, SpecialKind, open_special};
+use crate::base::error::{Error, Result};
+use crate::base::formats::unix_rights::UnixChange;
+use crate::base::identity;
+use crate::base::location::Location;
+use crate::base::name::{Case, Name};
+use crate::base::path::SmbPath;
+use crate::base::stat::{Kind, Stat, Times, timespec};
+use crate::base::sys::{AtFlags, Gid, Mode, Statx, Timestamps, Uid, chmod, chownat, utimensat};
+use crate::handle::Handle;
 use crate::handle::first_look::JustOpened;
-use crate::handle::{Handle, Location, Times, timespec};
-use crate::metadata::acl::Acl;
-use crate::metadata::identity;
-use crate::metadata::special_rights::SpecialRights;
-use crate::metadata::stat::{Kind, Stat};
-use crate::metadata::unix::{UnixChange, access_acl_at};
-use crate::mount;
-use crate::sys::{AtFlags, FileType, Gid, Mode, OFlags, Statx, Timestamps, Uid, chmod, chownat, openat, readlinkat, utimensat};
+use crate::mount::folder::path_of;
+use crate::mount::{self, open_entry};
 use crate::volume::Volume;
+use crate::volume::metadata::records::Extra;
+use crate::volume::metadata::special_rights::SpecialRights;
 
 /// An entry of a folder.
 #[derive(Debug)]
@@ -47,50 +49,6 @@ impl From<Object> for FoundObject {
         let just_opened = if let Object::File(handle) = &mut object { handle.split_off_look() } else { None };
         FoundObject { object, just_opened }
     }
-}
-
-/// The kinds of special files.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SpecialKind {
-    /// A symbolic link.
-    Symlink,
-    /// A named pipe.
-    Pipe,
-    /// A Unix socket.
-    Socket,
-    /// A character device, with its major and minor number.
-    Character(u32, u32),
-    /// A block device, with its major and minor number.
-    Block(u32, u32),
-}
-
-/// A special file as it was when it was looked up.
-#[derive(Debug, Clone)]
-pub struct Special {
-    /// It follows from the inode number and the target, because a special file cannot have extended attributes.
-    pub id: FileId,
-    /// Its folder.
-    pub parent: FileId,
-    /// Its path in the volume.
-    pub path: SmbPath,
-    /// The security descriptors of the folders above it.
-    pub above: Vec<Vec<u8>>,
-    /// Its kind.
-    pub kind: SpecialKind,
-    /// Its mode, without the bits of the type.
-    pub mode: u32,
-    /// The POSIX ACL of the file. It is empty on a share with Windows permissions.
-    pub acl: Acl,
-    /// The text of a symbolic link.
-    pub target: Vec<u8>,
-    /// Its uid and gid.
-    pub owners: (u32, u32),
-    /// False with Windows permissions if it belongs to the node's user, and the node has stored no
-    /// other owner.
-    pub has_owner: bool,
-    /// Its size and times.
-    pub stat: Stat,
-    pub(crate) inode: u64,
 }
 
 impl Object {
@@ -150,7 +108,7 @@ impl Volume {
             if let Some(folder) = parent.enter_found(name, &facts) {
                 return Ok(of_folder(folder));
             }
-            of_opened(directory::open_entry(parent, name, identity::file_type(&facts), opening.needs_write_access(self))?)
+            of_opened(open_entry::open_entry(parent, name, identity::file_type(&facts), opening.needs_write_access(self))?)
         };
         unless_replaced(parent, || parent.entry(name), open)
     }
@@ -180,7 +138,7 @@ impl Volume {
     pub fn hold_special(&self, special: &Special) -> Result<Handle> {
         let link = Named::Special(special).link();
         let (parent, _, name) = self.folder_of(&link)?;
-        let opened = directory::OpenEntry::new(open_special(&parent, name)?, false)?;
+        let opened = open_entry::OpenEntry::new(open_special(&parent, name)?, false)?;
         special.check(&opened.facts)?;
         let place = Location { parent: parent.id, names: special.path.names().to_vec() };
         Ok(Handle::with_id(self.clone(), opened, (special.id, Kind::File), place))
@@ -215,7 +173,7 @@ impl Volume {
         // The file may have had a stored mode until this change has given it away.
         let has_left_node = !self.is_unix() && change.uid.is_some() && special.kind != SpecialKind::Symlink;
         if let Some(mode) = mode.or(has_left_node.then_some(special.mode)) {
-            chmod(super::entries::path_of(file), Mode::from_raw_mode(mode))?;
+            chmod(path_of(file), Mode::from_raw_mode(mode))?;
         }
         self.confirm_rights(file, (change.uid, change.gid), mode)
     }
@@ -275,66 +233,6 @@ impl Volume {
     }
 }
 
-pub(super) fn open_special(parent: &Directory, name: &Name) -> Result<OwnedFd> {
-    Ok(openat(parent, name.on_host(), OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?)
-}
-
-impl Special {
-    /// Describes an entry that has just had these attributes. None for a file or a folder.
-    pub(super) fn of_entry(parent: &Directory, names: &[Name], name: &Name, facts: &Statx) -> Result<Option<Special>> {
-        let kind = match identity::file_type(facts) {
-            FileType::RegularFile | FileType::Directory => return Ok(None),
-            FileType::Symlink => SpecialKind::Symlink,
-            FileType::Fifo => SpecialKind::Pipe,
-            FileType::Socket => SpecialKind::Socket,
-            FileType::CharacterDevice => SpecialKind::Character(facts.stx_rdev_major, facts.stx_rdev_minor),
-            FileType::BlockDevice => SpecialKind::Block(facts.stx_rdev_major, facts.stx_rdev_minor),
-            FileType::Unknown => return Err(Error::NotFound),
-        };
-        let target = match (kind == SpecialKind::Symlink).then(|| readlinkat(parent, name.on_host(), Vec::new())) {
-            // Another client has just replaced the link by a file.
-            Some(Err(rustix::io::Errno::INVAL)) => return Err(Error::NotFound),
-            target => target.transpose()?.unwrap_or_default().into_bytes(),
-        };
-        let id = identity::id_of(facts.stx_ino, xxh3_64(&target).wrapping_add((facts.stx_mode >> 12).into()).cast_signed());
-        let volume = parent.volume();
-        let is_owned_on_host = volume.is_unix() || !volume.node_user().owns(facts);
-        let stored = if is_owned_on_host { None } else { volume.stored_special_rights(id)? };
-        let (uid, gid, mode) = identity::owners_and_mode(facts);
-        let rights = stored.unwrap_or(SpecialRights { uid, gid, mode });
-        let may_have_acl = volume.is_unix() && kind != SpecialKind::Symlink;
-        let acl = if may_have_acl { access_acl_at(&super::entries::path_of(parent).join(name.on_host()))? } else { Acl::default() };
-        Ok(Some(Special {
-            id,
-            parent: parent.id,
-            path: SmbPath::of_names([names, std::slice::from_ref(name)].concat(), None),
-            above: parent.descriptors.clone(),
-            kind,
-            mode: rights.mode,
-            acl,
-            target,
-            owners: (rights.uid, rights.gid),
-            has_owner: is_owned_on_host || stored.is_some(),
-            stat: Stat::new(Kind::File, facts, None),
-            inode: facts.stx_ino,
-        }))
-    }
-
-    /// Fails unless this entry is the special file. The answer comes past all caches.
-    pub(crate) fn check_at(&self, parent: &Directory, name: &Name) -> Result<Statx> {
-        let facts = parent.entry_now(name)?;
-        self.check(&facts).map(|()| facts)
-    }
-
-    pub(super) fn check(&self, facts: &Statx) -> Result<()> {
-        let kind = identity::file_type(facts);
-        let is_special = ![FileType::RegularFile, FileType::Directory].contains(&kind);
-        let is_same =
-            is_special && facts.stx_ino == self.inode && (kind == FileType::Symlink) == (self.kind == SpecialKind::Symlink);
-        if is_same { Ok(()) } else { Err(Error::NotFound) }
-    }
-}
-
 impl Handle {
     /// The entry of this folder with exactly this name. The handle must not have [forgotten](Handle::forget_above) the folders above it.
     pub fn entry(&self, name: &Name) -> Result<Object> {
@@ -372,7 +270,7 @@ impl Handle {
 
     /// Like [`with_above`](Handle::with_above), for a handle that has forgotten the folders above.
     pub fn with_above_now(&self) -> Result<Vec<Vec<u8>>> {
-        Ok([self.above_now()?, vec![self.extra(crate::Extra::SecurityDescriptor)?]].concat())
+        Ok([self.above_now()?, vec![self.extra(Extra::SecurityDescriptor)?]].concat())
     }
 
     /// The number of links as the host has it. That of a folder counts its subfolders.

@@ -1,22 +1,26 @@
 //! Finding and opening what is there.
 
 use std::os::fd::AsFd;
+use std::sync::Arc;
 
-use lease::FileId;
+use lease::{FileId, FileKey};
 
-use super::directory::{self, OpenEntry};
+use super::directory::Directory;
 use super::location::unless_replaced;
-use super::name::{Case, Name};
 use super::object::Object;
-use super::path::{SmbPath, StreamPart};
-use crate::data::late_errors::LateErrors;
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::location::Location;
+use crate::base::name::{Case, Name};
+use crate::base::path::{SmbPath, StreamPart};
+use crate::base::stat::{Found, Kind, Lookup, kind_of};
+use crate::base::sys::Statx;
+use crate::handle::Handle;
 use crate::handle::first_look::JustOpened;
-use crate::handle::{Handle, Location};
-use crate::metadata::identity;
-use crate::metadata::stat::{Found, Kind, Lookup};
+use crate::handle::host_file::HostFile;
 use crate::mount::Cache;
-use crate::sys::{FileType, Statx};
+use crate::mount::late_errors::LateErrors;
+use crate::mount::open_entry::{self, OpenEntry};
 use crate::volume::Volume;
 
 impl Volume {
@@ -44,7 +48,7 @@ impl Volume {
     /// The security descriptors of the directories on the way to a path, as far as those exist.
     pub fn descriptors_toward(&self, path: &SmbPath) -> Result<Vec<Vec<u8>>> {
         let (seen, above) = (std::cell::RefCell::new(Vec::new()), path.names().split_last().map(|(_, above)| above));
-        let note = |here: &mut directory::Directory| {
+        let note = |here: &mut Directory| {
             seen.borrow_mut().push(here.descriptor()?);
             Ok(())
         };
@@ -71,7 +75,7 @@ impl Volume {
             return Ok(Some(Found { parent: id, name: Some(name.clone()), ..target.found()? }));
         }
         let write = cache == Cache::Daemon && self.mount().refreshes_by_writing();
-        let opened = directory::open_entry(parent, name, identity::file_type(facts), write);
+        let opened = open_entry::open_entry(parent, name, identity::file_type(facts), write);
         match opened.and_then(|opened| self.examine((&opened.fd, &opened.facts), id, Some(name.clone()), cache)) {
             Ok(found) => Ok(Some(found)),
             Err(Error::NotFound) => Ok(None),
@@ -160,10 +164,32 @@ impl Volume {
             if let Some(folder) = parent.enter_found(&name, &facts) {
                 return Ok(Handle { above: parent.descriptors.clone(), ..Handle::of_folder(self.clone(), folder, place_of(name)) });
             }
-            let opened = directory::open_entry(&parent, &name, identity::file_type(&facts), opening.needs_write_access(self))?;
+            let opened = open_entry::open_entry(&parent, &name, identity::file_type(&facts), opening.needs_write_access(self))?;
             handle_of(name, opened)
         };
         unless_replaced(&parent, || parent.find(name)?.ok_or(Error::NotFound), open)
+    }
+
+    /// Opens what a key means, by a path that it had: a stream may have another name since.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if what has the path now is not meant; the errors of [`open_existing`](Volume::open_existing).
+    pub fn open_known(&self, path: &SmbPath, key: &FileKey) -> Result<Handle> {
+        match self.open_existing(path) {
+            Ok(handle) if handle.key() == *key => return Ok(handle),
+            Ok(_) | Err(Error::NotFound) if key.stream.is_some() => {}
+            Ok(_) => return Err(Error::NotFound),
+            Err(error) => return Err(error),
+        }
+        let streams = self.open_existing(&path.base())?.streams()?;
+        for name in streams.into_iter().filter_map(|stream| stream.name) {
+            match self.open_existing(&SmbPath::of_names(path.names().to_vec(), Some(name))) {
+                Ok(handle) if handle.key() == *key => return Ok(handle),
+                Ok(_) | Err(Error::NotFound) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Err(Error::NotFound)
     }
 }
 
@@ -195,16 +221,10 @@ impl OpenMode {
     }
 }
 
-/// File or directory; [`Error::AccessDenied`] for anything else.
-pub(crate) fn kind_of(facts: &Statx) -> Result<Kind> {
-    match identity::file_type(facts) {
-        FileType::RegularFile => Ok(Kind::File),
-        FileType::Directory => Ok(Kind::Directory),
-        FileType::Symlink
-        | FileType::Fifo
-        | FileType::Socket
-        | FileType::CharacterDevice
-        | FileType::BlockDevice
-        | FileType::Unknown => Err(Error::AccessDenied),
+impl Handle {
+    /// A handle with the descriptor of a folder that is open already. It makes no call to the mount.
+    pub(crate) fn of_folder(volume: Volume, folder: Directory, place: Location) -> Handle {
+        let file = Arc::new(HostFile::sharing(folder.fd, &volume));
+        Handle { inode: folder.inode, ..Handle::with_defaults(volume, file, folder.id, Kind::Directory, place) }
     }
 }

@@ -2,20 +2,17 @@
 
 use std::ops::ControlFlow;
 use std::os::fd::{AsFd, BorrowedFd};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rustix::io::Errno;
 
-use super::directory::open_directory;
-use super::name::Name;
-use super::path::{PATH_BYTES_MAX, SmbPath};
-use super::short_name::short_name;
-use super::{hidden_folder, tree};
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
+use crate::base::path::{PATH_BYTES_MAX, SmbPath};
+use crate::base::stat::Kind;
+use crate::base::sys::{AtFlags, Mode, mkdirat, unlinkat};
 use crate::handle::Handle;
-use crate::metadata::stat::Kind;
-use crate::sys::{AtFlags, Mode, mkdirat, unlinkat};
+use crate::mount::folder::open_directory;
+use crate::mount::{hidden_folder, tree};
 use crate::volume::Volume;
 
 /// How long the move of a folder looks for the longest path in it. Clients give a request up after a minute.
@@ -65,25 +62,6 @@ impl Handle {
             }
         }
         Ok(())
-    }
-
-    /// The path by which the lease table knows the file, and another node opens it again. A path that is too long for the table is given in short names.
-    /// If that is still too long it is cut off: clients can use the file, but another node cannot open it again.
-    pub fn table_path(&self) -> Arc<str> {
-        let path = self.path();
-        let text = path.to_string();
-        if text.len() <= PATH_BYTES_MAX {
-            return text.into();
-        }
-        let shortened = |name: &Name| {
-            let short = short_name(name.as_str()).filter(|short| short.len() < name.as_str().len());
-            short.and_then(|short| Name::file(&short).ok()).unwrap_or_else(|| name.clone())
-        };
-        let mut text = SmbPath::of_names(path.names().iter().map(shortened).collect(), self.stream_name()).to_string();
-        while text.len() > PATH_BYTES_MAX {
-            text.pop();
-        }
-        text.into()
     }
 }
 

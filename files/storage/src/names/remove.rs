@@ -8,16 +8,16 @@ use lease::FileId;
 
 use super::directory::Directory;
 use super::location::until_not_moved;
-use super::name::Name;
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
-use super::object::Special;
-use crate::data::host_file::HostFile;
-use crate::error::{Error, Result};
+use super::special::Special;
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::name::Name;
+use crate::base::stat::{Kind, Stat};
+use crate::base::sys::{AtFlags, FileType, Statx, unlinkat};
 use crate::handle::Handle;
-use crate::metadata::identity;
-use crate::metadata::stat::{Kind, Stat};
+use crate::handle::host_file::HostFile;
 use crate::mount::Cache;
-use crate::sys::{AtFlags, FileType, Statx, unlinkat};
 use crate::volume::Volume;
 
 /// An open file or folder that loses a name.

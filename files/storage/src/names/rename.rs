@@ -7,24 +7,24 @@ use std::sync::atomic::Ordering;
 use lease::FileId;
 use rustix::io::Errno;
 
+use super::changing::Changing;
 use super::create::no_parent;
-use super::directory::{self, Directory, OpenEntry};
-use super::hidden_folder;
+use super::directory::Directory;
 use super::location::until_not_moved;
-use super::name::Name;
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
-use super::object::Special;
-use super::path::SmbPath;
 use super::remove::Unlinked;
-use crate::cache::cached_names::Inode;
-use crate::cache::name_cache::Changing;
-use crate::data::host_file::HostFile;
-use crate::error::{Error, Result};
-use crate::handle::{Handle, Location};
-use crate::metadata::identity;
-use crate::metadata::stat::Kind;
-use crate::mount::Mount;
-use crate::sys::{AtFlags, RenameFlags, Statx, linkat, renameat, renameat_with, unlinkat};
+use super::special::Special;
+use crate::base::error::{Error, Result};
+use crate::base::identity::{self, Inode};
+use crate::base::location::Location;
+use crate::base::name::Name;
+use crate::base::path::SmbPath;
+use crate::base::stat::{Kind, kind_of};
+use crate::base::sys::{AtFlags, RenameFlags, Statx, linkat, renameat, renameat_with, unlinkat};
+use crate::handle::Handle;
+use crate::handle::host_file::HostFile;
+use crate::mount::open_entry::{self, OpenEntry};
+use crate::mount::{Mount, hidden_folder};
 use crate::volume::Volume;
 
 /// A rename or a link, with the entries that the node has found for it.
@@ -252,8 +252,8 @@ impl Volume {
             return Ok(Occupant::Other(name, Replaced::Special(Box::new(special))));
         }
         let OpenEntry { fd, facts, .. } =
-            directory::open_entry(&target.parent, &name, identity::file_type(&facts), self.mount().refreshes_by_writing())?;
-        let kind = super::open::kind_of(&facts)?;
+            open_entry::open_entry(&target.parent, &name, identity::file_type(&facts), self.mount().refreshes_by_writing())?;
+        let kind = kind_of(&facts)?;
         if !planned.posix && [kind, entry.kind()].contains(&Kind::Directory) {
             return Err(Error::AccessDenied);
         }

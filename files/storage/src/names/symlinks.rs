@@ -12,13 +12,13 @@ use std::path::PathBuf;
 
 use lease::FileId;
 
-use super::entries::path_of;
-use super::name::Name;
-use super::path::SmbPath;
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::name::Name;
+use crate::base::path::SmbPath;
+use crate::base::sys::{AtFlags, FileType, Mode, OFlags, Statx, openat, unlinkat};
 use crate::handle::Handle;
-use crate::metadata::identity;
-use crate::sys::{AtFlags, FileType, Mode, OFlags, Statx, openat, unlinkat};
+use crate::mount::folder::path_of;
 use crate::volume::Volume;
 
 impl Volume {

@@ -5,20 +5,17 @@
 use std::os::fd::AsFd;
 
 use super::directory::Directory;
-use super::name::Case;
 use super::named::{Named, Permit};
-use super::path::SmbPath;
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
+use crate::base::formats::unix_rights::looks_unfinished;
+use crate::base::identity;
+use crate::base::name::Case;
+use crate::base::path::SmbPath;
+use crate::base::stat::Kind;
+use crate::base::sys::{Statx, list_owned};
+use crate::base::threads::Threads;
 use crate::handle::Handle;
-use crate::metadata::identity;
-use crate::metadata::stat::Kind;
-use crate::sys::{FileType, Statx, list_owned};
-use crate::threads::Threads;
 use crate::volume::Volume;
-
-const STICKY: u32 = 0o1000;
-const OWNER_READS: u32 = 0o400;
-pub(crate) const OWNER_EXECUTES: u32 = 0o100;
 
 /// The state of a file that [looked unfinished](Handle::looked_unfinished).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,20 +26,6 @@ pub enum CreationState {
     UnderWay,
     /// No living node makes the file. Its node is lost, or a user has set the bit.
     NoMaker,
-}
-
-/// The mode of an unfinished file that is to get this `mode`. Its owner cannot execute it, which
-/// tells it from a user's file after `chmod -R 1777`. Its owner can read it, because GlusterFS
-/// reserves the mode 01000.
-pub(crate) fn unfinished_mode(mode: u32) -> u32 {
-    mode & !OWNER_EXECUTES | STICKY | OWNER_READS
-}
-
-/// The attributes of a folder do not show whether it is empty, so the caller has to check that.
-pub(crate) fn looks_unfinished(facts: &Statx) -> bool {
-    let has_mode = u32::from(facts.stx_mode) & (STICKY | OWNER_EXECUTES) == STICKY;
-    let is_empty_file = identity::file_type(facts) == FileType::RegularFile && facts.stx_size == 0 && facts.stx_nlink == 1;
-    has_mode && (is_empty_file || identity::file_type(facts) == FileType::Directory)
 }
 
 /// Lists the folder through a copy of its descriptor. A node that is not root could not open an
@@ -112,12 +95,6 @@ impl Handle {
 }
 
 impl Volume {
-    /// True if new entries are marked until they are finished. Only in a cluster does another node
-    /// remove what a lost one has left.
-    pub(crate) fn marks_unfinished_files(&self) -> bool {
-        self.cluster().is_some()
-    }
-
     /// Opens the entries of a folder that look unfinished. It reads the attributes of every entry.
     pub fn unfinished_in(&self, folder: &SmbPath) -> Result<Vec<Handle>> {
         let (directory, _) = self.directory(folder.names())?;

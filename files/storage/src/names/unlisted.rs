@@ -1,29 +1,20 @@
 //! Tells the operator which entries of the host clients do not see.
 
-use std::collections::HashSet;
-
-use lease::FileId;
-use parking_lot::Mutex;
-
-use super::directory;
-use super::name::Name;
-use super::open::kind_of;
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
+use crate::base::identity;
+use crate::base::name::Name;
+use crate::base::stat::kind_of;
+use crate::base::sys::{FileType, Statx};
 use crate::handle::Handle;
-use crate::metadata::identity;
-use crate::sys::{FileType, Statx};
+use crate::mount::folder;
 
 /// Entries of a share that are named in the log.
 const LOGGED_MAX: usize = 1000;
 
-/// The entries that the log has named already.
-#[derive(Debug, Default)]
-pub(crate) struct Unlisted(Mutex<HashSet<(FileId, Name)>>);
-
 impl Handle {
     /// Logs once that a listing of this folder leaves an entry out.
     pub(crate) fn log_left_out(&self, name: &Name, facts: &Statx) {
-        let mut logged = self.volume.unlisted().0.lock();
+        let mut logged = self.volume.unlisted().lock();
         if logged.len() < LOGGED_MAX && logged.insert((self.id, name.clone())) {
             let (volume, folder) = (self.volume.id(), self.path().to_string());
             tracing::warn!(%volume, ?folder, entry = ?name.on_host(), "clients do not see an entry: {}", self.why_left_out(facts));
@@ -37,7 +28,7 @@ impl Handle {
     /// the client that the folder is not empty.
     pub fn log_if_looks_empty(&self, sees_specials: bool) -> Result<()> {
         let (folder, mut first) = (self.as_directory()?, None);
-        for name in directory::names(&folder, Name::file)? {
+        for name in folder::names(&folder, Name::file)? {
             let name = name?;
             let facts = identity::facts_at(&folder, &name)?;
             let why = if folder.hides(&name) {

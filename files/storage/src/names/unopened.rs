@@ -3,13 +3,13 @@
 
 use lease::FileId;
 
-use super::entries;
-use super::name::Name;
+use crate::base::formats::record::Record;
+use crate::base::identity;
+use crate::base::name::Name;
+use crate::base::stat::{Kind, Stat};
+use crate::base::sys::{FileType, Statx};
 use crate::handle::Handle;
-use crate::metadata::identity;
-use crate::metadata::record::Record;
-use crate::metadata::stat::{Kind, Stat};
-use crate::sys::{FileType, Statx};
+use crate::mount::folder::path_of;
 use crate::volume::Volume;
 
 /// The metadata of a regular file that the node has not opened.
@@ -61,7 +61,7 @@ impl Handle {
         if identity::file_type(&facts) != FileType::RegularFile {
             return None;
         }
-        let path = entries::path_of(&self.file).join(name.on_host());
+        let path = path_of(&self.file).join(name.on_host());
         let (id, bundle) = volume.current_id_at(&path, &facts).ok()??;
         let record = if let Some(bundle) = &bundle { Some(bundle.record) } else { volume.records().read_at(&path)? };
         let descriptor = volume.bundled_descriptor_if_final(bundle.and_then(|bundle| bundle.descriptor), &facts);

@@ -5,10 +5,10 @@
 
 use std::collections::BinaryHeap;
 
-use super::name::Name;
-use crate::cache::budget::Reservation;
-use crate::error::Result;
+use crate::base::error::Result;
+use crate::base::name::Name;
 use crate::handle::Handle;
+use crate::volume::cache::budget::Reservation;
 
 /// Each window gets this memory without a reservation, so that a listing always advances.
 const UNRESERVED_BYTES: usize = 64 << 10;
@@ -26,7 +26,7 @@ pub struct Window<T> {
     pub is_last: bool,
     /// The estimated memory of the entries.
     pub bytes: usize,
-    pub(super) reserved: Vec<Reservation>,
+    pub(crate) reserved: Vec<Reservation>,
 }
 
 impl<T: Ord> Window<T> {
@@ -39,7 +39,7 @@ impl<T: Ord> Window<T> {
 }
 
 /// Collects the entries of a [`Window`].
-pub(super) struct WindowBuilder<T> {
+pub(crate) struct WindowBuilder<T> {
     entries_max: usize,
     /// Each entry has its memory beside it.
     smallest: BinaryHeap<(T, usize)>,
@@ -50,11 +50,11 @@ pub(super) struct WindowBuilder<T> {
 }
 
 impl<T: Ord> WindowBuilder<T> {
-    pub(super) fn new(entries_max: usize) -> WindowBuilder<T> {
+    pub(crate) fn new(entries_max: usize) -> WindowBuilder<T> {
         WindowBuilder { entries_max, smallest: BinaryHeap::new(), first_left_out: None, bytes: 0, reserved: Vec::new() }
     }
 
-    pub(super) fn add(&mut self, name: &Name, entry: T) {
+    pub(crate) fn add(&mut self, name: &Name, entry: T) {
         if self.first_left_out.as_ref().is_some_and(|first| entry >= *first) {
             return;
         }
@@ -77,7 +77,7 @@ impl<T: Ord> WindowBuilder<T> {
                 || Reservation::for_window(STEP_BYTES, reserved).map(|step| self.reserved.push(step)).is_some())
     }
 
-    pub(super) fn finish(self) -> Window<T> {
+    pub(crate) fn finish(self) -> Window<T> {
         let mut entries: Vec<T> = self.smallest.into_iter().map(|(entry, _)| entry).collect();
         entries.sort_unstable();
         Window { entries, is_last: self.first_left_out.is_none(), bytes: self.bytes, reserved: self.reserved }

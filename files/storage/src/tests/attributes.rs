@@ -3,7 +3,8 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::{Share, create, found, mkdir, open, path};
-use crate::metadata::record::Record;
+use crate::base::formats::record::Record;
+use crate::mount::hidden_folder::unused_name;
 use crate::{Attributes, Kind, Times};
 
 fn shares() -> [Share; 2] {
@@ -125,7 +126,7 @@ fn setting_the_allocation_to_what_it_is_changes_the_change_time_alone() {
         file.allocate(1 << 16).expect("room");
         let before = file.stat().expect("a stat");
         // Until the host's clock has gone on.
-        while create(&share.a, &crate::names::hidden_folder::unused_name()).stat().expect("a stat").changed <= before.changed {}
+        while create(&share.a, &unused_name()).stat().expect("a stat").changed <= before.changed {}
         file.allocate(1 << 16).expect("room");
         let after = file.stat().expect("a stat");
         assert!(after.changed > before.changed, "{name}");

@@ -3,6 +3,7 @@
 use rustix::io::Errno;
 
 use super::{Share, contents, create, create_with, error, found, mkdir, open, path};
+use crate::mount::Mount;
 use crate::names::create::no_parent;
 use crate::{Attributes, Error, Kind};
 
@@ -184,7 +185,7 @@ fn what_can_not_be_a_volume() {
 
 #[test]
 fn no_file_grows_into_the_hole_that_refreshes_a_daemon() {
-    let allows = |punches, bytes| crate::mount::Mount::new(true, punches).allows_size(bytes);
+    let allows = |punches, bytes| Mount::new(true, punches).allows_size(bytes);
     assert_eq!([allows(true, 15 << 40), allows(true, 16 << 40), allows(false, 64 << 40)], [true, false, true]);
 }
 

@@ -7,8 +7,8 @@ use rustix::fs::{XattrFlags, getxattr, removexattr, setxattr};
 
 use super::restore::{copy, restored};
 use super::*;
-use crate::metadata::ids::ID_XATTR;
-use crate::metadata::xattr;
+use crate::mount::xattr;
+use crate::volume::metadata::ids::ID_XATTR;
 use crate::{Case, Cluster, ClusterLock, Extra, HostView, Mount, NewEntry, NewFile, Setting, UnixRights};
 
 const ACL: &[u8] = b"\x01the first ACL";

@@ -8,6 +8,7 @@ use lease::VolumeId;
 use rustix::fs::{CWD, Mode, mkfifoat};
 
 use super::{Share, contents, create, create_with, error, found, list, mkdir, open, path};
+use crate::mount::open_entry::OpenEntry;
 use crate::{Attributes, Error, Handle, Kind, Volume, short_name};
 
 /// A directory beside the share, with a file that nobody may read.
@@ -249,8 +250,7 @@ fn what_the_host_lets_be_read_only_is_not_written() {
         assert_eq!(error(file.write_at(b"x", 0)), Some(Error::AccessDenied));
     }
     // As the host would have opened it for anybody else.
-    let opened =
-        crate::names::directory::OpenEntry::new(std::fs::File::open(&name).expect("opened").into(), false).expect("its attributes");
+    let opened = OpenEntry::new(std::fs::File::open(&name).expect("opened").into(), false).expect("its attributes");
     let read = Handle::new(share.b, opened, file.location());
     let read = read.expect("a handle");
     assert_eq!(error(read.write_at(b"x", 0)), Some(Error::AccessDenied));
@@ -278,7 +278,7 @@ fn a_program_that_runs_on_the_host_is_read_and_not_written() {
 
 #[test]
 fn a_file_is_open_for_writing_only_from_its_first_write_on() {
-    use crate::sys::{OFlags, fcntl_getfl};
+    use crate::base::sys::{OFlags, fcntl_getfl};
     let share = Share::new();
     create_with(&share.a, "f", b"data");
     let file = open(&share.b, "f").expect("opened");

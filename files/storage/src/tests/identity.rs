@@ -6,9 +6,9 @@ use std::time::{Duration, Instant, SystemTime};
 use rustix::fs::StatxFlags;
 
 use super::{Share, create, mkdir, open, path};
-use crate::metadata::graveyard::Graveyard;
-use crate::metadata::identity::{facts, file_id, id_of};
-use crate::names::hidden_folder;
+use crate::base::identity::{facts, file_id, id_of};
+use crate::mount::hidden_folder;
+use crate::volume::graveyard::Graveyard;
 use crate::{Name, index_number};
 
 #[test]

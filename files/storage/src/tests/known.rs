@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::Name;
-use crate::cache::name_cache::Presence;
+use crate::volume::cache::name_cache::Presence;
 
 /// More files than the folder needs for its names to be remembered.
 const FILES: usize = 600;
@@ -20,7 +20,7 @@ fn large(share: &Share) {
 
 fn presence(volume: &Volume, name: &str) -> Presence {
     let (directory, _) = volume.directory(&[Name::file("d").expect("a name")]).expect("the directory");
-    volume.name_cache().presence(&directory, &Name::file(name).expect("a name"))
+    volume.name_cache().presence(&directory.fd, directory.id, &Name::file(name).expect("a name"))
 }
 
 #[test]

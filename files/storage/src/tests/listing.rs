@@ -1,7 +1,7 @@
 //! Listing a directory.
 
 use super::{Share, create, create_with, error, found, list, mkdir, open};
-use crate::{Attributes, Error, LISTING_NAMES_MAX, Listing, Pattern};
+use crate::{Attributes, Error, LISTING_NAMES_MAX, Listing, Pattern, tests};
 
 fn all(text: &str) -> Listing {
     Listing::new(Pattern::parse(text).expect("a pattern"))
@@ -173,7 +173,7 @@ fn a_listing_goes_on_in_a_directory_that_is_renamed_or_gone() {
     let share = Share::new();
     let directory = mkdir(&share.a, "d");
     let file = create(&share.a, "d\\f");
-    directory.rename(&super::path("e"), None).expect("renamed");
+    directory.rename(&tests::path("e"), None).expect("renamed");
     let other = open(&share.b, "e").expect("opened");
     assert_eq!(list(&other, "*"), [".", "..", "f"]);
     file.unlink().expect("deleted");

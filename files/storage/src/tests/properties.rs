@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::{Share, contents, create, error, found, list, open, path};
-use crate::metadata::record::Record;
+use crate::base::formats::record::Record;
 use crate::{Attributes, Error, Handle, Kind, Name, Pattern, SmbPath, fold};
 
 /// Text with more than its share of what matters in names.

@@ -7,7 +7,7 @@ use rustix::fs::{CWD, FlockOperation, Mode, OFlags, flock, openat};
 
 use super::{Share, create, create_with, found, list, mkdir, open, path};
 use crate::names::location::until_not_moved;
-use crate::{Attributes, Error, Handle, Kind, Result, Times, Volume};
+use crate::{Attributes, Error, Handle, Kind, Result, Times, Volume, tests};
 
 const THREADS: usize = 6;
 
@@ -193,7 +193,7 @@ fn a_process_that_was_stopped_with_a_lock_holds_nobody_for_long() {
     flock(&held, FlockOperation::LockExclusive).expect("locked");
     let file = create(&share.a, "f");
     let again = share.b.create_new(&path("f"), Kind::File, Attributes::default());
-    assert_eq!(super::error(again), Some(Error::Exists));
+    assert_eq!(tests::error(again), Some(Error::Exists));
     file.unlink().expect("deleted");
     assert_eq!(found(&share.b, "f"), None);
 }

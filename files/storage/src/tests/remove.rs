@@ -1,7 +1,7 @@
 //! Deleting.
 
 use super::{Share, contents, create, create_with, error, found, mkdir, open, path};
-use crate::{Attributes, Error, Kind};
+use crate::{Attributes, Error, Kind, tests};
 
 #[test]
 fn a_deleted_file_is_gone_for_all_and_stays_for_who_has_it_open() {
@@ -78,7 +78,7 @@ fn a_directory_is_not_empty_as_long_as_anything_is_in_it() {
     let share = Share::new();
     let directory = mkdir(&share.a, "d");
     std::os::unix::fs::symlink("nowhere", share.host().join("d").join("link")).expect("linked");
-    assert_eq!(super::list(&directory, "*"), [".", ".."]);
+    assert_eq!(tests::list(&directory, "*"), [".", ".."]);
     assert_eq!(directory.is_empty(), Ok(false));
     assert_eq!(error(directory.unlink()), Some(Error::NotEmpty));
 }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use rustix::fs::{StatxFlags, XattrFlags, getxattr, setxattr};
 
 use super::*;
-use crate::metadata::identity::{facts, file_id};
-use crate::metadata::ids::ID_XATTR;
+use crate::base::identity::{self, facts, file_id};
+use crate::volume::metadata::ids::ID_XATTR;
 use crate::{Cluster, ClusterLock, Extra, Mount, Setting, index_number};
 
 /// Copies with extended attributes, as a backup does.
@@ -153,7 +153,7 @@ fn generations(host: &Path) -> Vec<u8> {
 /// A node that sees another change time of the anchor than the nodes before it.
 fn node_with_another_view(host: &Path) -> Volume {
     let anchor = std::fs::File::open(host.join(".tenure/anchor")).expect("opened");
-    let changed = || crate::metadata::identity::nanoseconds(facts(&anchor).expect("facts").stx_ctime);
+    let changed = || identity::nanoseconds(facts(&anchor).expect("facts").stx_ctime);
     let before = changed();
     while changed() == before {
         rustix::fs::fchmod(&anchor, rustix::fs::Mode::RUSR | rustix::fs::Mode::WUSR).expect("changed");

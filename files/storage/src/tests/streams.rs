@@ -1,6 +1,7 @@
 //! Named streams.
 
 use super::{Share, contents, create, create_with, error, found, list, mkdir, open, path};
+use crate::mount::hidden_folder::STREAMS;
 use crate::{Attributes, Error, Handle, Kind, Name, STREAMS_PER_FILE_MAX, Times};
 
 /// The streams of a file as `name=size`.
@@ -219,8 +220,7 @@ fn a_file_has_so_many_streams_and_no_more() {
 #[test]
 fn a_stored_stream_is_found_and_kept_apart_from_one_that_only_unicode_joins_with_it() {
     let share = Share::new();
-    let folder =
-        share.host().join(".tenure").join(crate::names::hidden_folder::STREAMS).join(create(&share.a, "f").id().to_string());
+    let folder = share.host().join(".tenure").join(STREAMS).join(create(&share.a, "f").id().to_string());
     std::fs::create_dir(&folder).expect("made");
     std::fs::write(folder.join("5\u{b5}m"), "micro").expect("written as every version stores a stream");
     create_with(&share.a, "f:5\u{3bc}m", b"mu");

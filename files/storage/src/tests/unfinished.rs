@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::bundles::Nodes;
 use super::*;
-use crate::metadata::acl::{Acl, AclTag};
+use crate::base::formats::acl::{Acl, AclTag};
 use crate::{CreationState, Extra, HostView, Mount, NewFile, Setting, UnixChange, UnixRights};
 
 fn served(share: &Share, view: HostView, marks_files: bool) -> Volume {

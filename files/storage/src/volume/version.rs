@@ -2,16 +2,34 @@
 
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::time::Instant;
 
+use parking_lot::{Mutex, RwLock};
+
+use super::cache::item::Items;
+use super::cache::name_cache::NameCache;
+use super::folder_syncs::FolderSyncs;
+use super::graveyard::Graveyard;
+use super::metadata::records::Records;
 use super::{Inner, Setting, Volume};
-use crate::cache::name_cache::NameCache;
-use crate::error::Result;
-use crate::metadata::identity;
-use crate::metadata::record::Records;
-use crate::mount;
-use crate::names::hidden_folder;
-use crate::threads::DropOnThreads;
-use crate::threads::latency::Latency;
+use crate::base::error::Result;
+use crate::base::identity;
+use crate::base::name::Name;
+use crate::base::threads::DropOnThreads;
+use crate::base::threads::latency::Latency;
+use crate::mount::snapshots::Snapshot;
+use crate::mount::snapshots::folder::SnapshotFolder;
+use crate::mount::{self, hidden_folder};
+
+/// The setting of a volume, and the last list of its snapshots.
+#[derive(Debug, Default)]
+pub(crate) struct Snapshots {
+    pub(crate) folder: RwLock<Option<Arc<SnapshotFolder>>>,
+    pub(crate) listed: Mutex<Option<(Instant, Arc<[Snapshot]>)>>,
+    /// The number of levels above the root at which CephFS has last taken a snapshot.
+    pub(crate) ceph_levels: AtomicUsize,
+}
 
 #[derive(Debug)]
 pub(super) struct Past {
@@ -38,13 +56,14 @@ impl Volume {
             // A snapshot is seldom in memory, so no thread of the runtime should wait for it.
             latency: Latency::new(false),
             records: Records::Xattrs,
-            graveyard: DropOnThreads::new(crate::metadata::graveyard::Graveyard::default(), &threads),
-            items: DropOnThreads::new(crate::cache::Items::default(), &threads),
+            graveyard: DropOnThreads::new(Graveyard::default(), &threads),
+            items: DropOnThreads::new(Items::default(), &threads),
             root_id,
             threads,
             name_cache: NameCache::new(),
             in_process_locks,
             unlisted,
+            is_on_ceph: std::sync::OnceLock::new(),
             handle_index,
             snapshots,
             past: Some(Past { live: self.clone(), above }),
@@ -56,9 +75,9 @@ impl Volume {
             node_user: self.node_user(),
             acl_attribute: self.0.acl_attribute.clone(),
             failed_write_backs: 0.into(),
-            folder_syncs: crate::data::folder_syncs::FolderSyncs::default(),
+            folder_syncs: FolderSyncs::default(),
             was_used: false.into(),
-            used_at: std::time::Instant::now().into(),
+            used_at: Instant::now().into(),
         })))
     }
 
@@ -70,5 +89,19 @@ impl Volume {
     /// The security descriptors of the folders above the root. Only a snapshot of a subfolder has any.
     pub(crate) fn above_root(&self) -> Vec<Vec<u8>> {
         self.0.past.as_ref().map(|past| past.above.clone()).unwrap_or_default()
+    }
+
+    /// Names the folder of snapshots. None means those of CephFS.
+    pub fn set_snapshot_folder(&self, folder: Option<&SnapshotFolder>) {
+        let state = self.snapshot_state();
+        if state.folder.read().as_deref() != folder {
+            *state.folder.write() = folder.cloned().map(Arc::new);
+            *state.listed.lock() = None;
+        }
+    }
+
+    /// True if the folder of snapshots is this entry of the root, or lies below it.
+    pub(crate) fn holds_snapshots_in(&self, name: &Name) -> bool {
+        self.live().unwrap_or(self).snapshot_state().folder.read().as_ref().is_some_and(|folder| folder.hides(name))
     }
 }

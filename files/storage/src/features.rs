@@ -1,0 +1,8 @@
+//! The top floor: whole features that are built from the floors below, and that none of those
+//! needs.
+
+pub(crate) mod journal;
+pub(crate) mod recycle;
+pub mod samba;
+pub(crate) mod snapshots;
+mod upkeep;

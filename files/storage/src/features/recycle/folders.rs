@@ -1,0 +1,69 @@
+//! The folders in a bin are copies of those that the deleted files were in. They have the
+//! permissions of their originals, so that a restored folder works as before.
+
+use std::os::fd::AsFd;
+
+use lease::FileId;
+
+use super::MARK_XATTR;
+use crate::base::attributes::Attributes;
+use crate::base::error::{Error, Result};
+use crate::base::formats::acl::Acl;
+use crate::base::formats::unix_rights::{UnixChange, UnixRights};
+use crate::base::path::SmbPath;
+use crate::base::stat::Kind;
+use crate::handle::Handle;
+use crate::mount::xattr;
+use crate::names::create::NewFile;
+use crate::names::directory::Directory;
+use crate::volume::metadata::records::Extra;
+
+/// A copy has the id of its bin as its mark. Any other folder there may be another user's, whose
+/// permissions have to stay.
+fn is_copy(folder: impl AsFd, bin: FileId) -> Result<bool> {
+    Ok(xattr::get(folder, MARK_XATTR)?.is_some_and(|mark| mark == bin.to_bytes()))
+}
+
+fn change_to(rights: UnixRights) -> UnixChange {
+    let UnixRights { uid, gid, mode, access, default, descriptor, .. } = rights;
+    let acls = Some((if access.0.is_empty() { Acl::of_mode(mode) } else { access }, default));
+    UnixChange { uid: Some(uid), gid: Some(gid), mode: Some(mode & 0o7777), is_exact: true, acls, descriptor }
+}
+
+impl Handle {
+    /// Makes a copy in this bin. `original` has the permissions.
+    pub(super) fn copy_folder(&self, parent: &Directory, path: &SmbPath, original: &[u8]) -> Result<()> {
+        let new = if self.volume.is_unix() {
+            NewFile { mode: 0o700, rights: change_to(UnixRights::decode(original)), relies_on_rights: true }
+        } else {
+            NewFile::with_descriptor(Kind::Directory, original.to_vec())
+        };
+        self.volume.create_whole_folder(path, (Attributes::default(), &new), &|folder| folder == parent.id)?;
+        xattr::set(parent.enter(path.file_name().ok_or(Error::PathNotFound)?)?.0, MARK_XATTR, &self.id.to_bytes())
+    }
+
+    /// Gives a copy in this bin the permissions that its original has now.
+    pub(super) fn update_copy(&self, copy: &Directory, path: &SmbPath, original: &[u8]) -> Result<()> {
+        if copy.descriptor()? == original || !is_copy(copy, self.id)? {
+            return Ok(());
+        }
+        let handle = Some(self.volume.open_file(path, false)?).filter(|handle| handle.id == copy.id).ok_or(Error::PathNotFound)?;
+        if !self.volume.is_unix() {
+            return handle.set_extra(Extra::SecurityDescriptor, original);
+        }
+        let rights = UnixRights::decode(original);
+        // A cancelled ACL is copied as that, because it still counts on a share with `lists_only`.
+        let has_valid_acl = !rights.is_cancelled && !rights.descriptor.is_empty();
+        handle.change_unix_rights(|_| Ok(change_to(rights)))?;
+        if has_valid_acl { Ok(()) } else { handle.cancel_descriptor() }
+    }
+
+    /// True if this is a folder that a node has made in a bin. `above` has the permissions of the
+    /// folders above it.
+    pub fn is_copy_in_bin(&self, above: &[Vec<u8>]) -> Result<bool> {
+        let levels_up = || above.iter().rev().position(|folder| self.volume.bin_owner(folder).is_some());
+        let Some(between) = (self.kind() == Kind::Directory).then(levels_up).flatten() else { return Ok(false) };
+        let names = self.location().names;
+        is_copy(&self.file, self.volume.directory(&names[..names.len().saturating_sub(between + 1)])?.0.id)
+    }
+}

@@ -1,0 +1,121 @@
+//! The change time and the access time of a handle whose client has set or frozen them (MS-FSA 2.1.5.15.2).
+//!
+//! The host moves its change time with each change, and nobody can set it. So the file's record says which time clients see.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::SystemTime;
+
+use parking_lot::Mutex;
+use rustix::io::Errno;
+
+use super::Handle;
+use crate::base::error::Result;
+use crate::base::formats::record::{SETTING_LASTS, filetime};
+use crate::base::stat::timespec;
+use crate::base::sys::{OFlags, Timespec, Timestamps, UTIME_NOW, fcntl_getfl, fcntl_setfl, futimens};
+
+/// The times that changes through one handle leave alone (MS-FSA 2.1.1.6).
+#[derive(Debug, Default)]
+pub(crate) struct KeptTimes {
+    changed: Mutex<Option<KeptChange>>,
+    /// Writes set the access time. That costs a call to the storage, so only a client that asks for it gets it.
+    writes_access: AtomicBool,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct KeptChange {
+    time: SystemTime,
+    /// A change through this handle has moved the host's time, and the record does not cover that yet.
+    is_under_way: bool,
+}
+
+impl Handle {
+    /// Says whether changes through this handle leave the change time as it is.
+    pub fn keep_changed(&self, keep: bool) -> Result<()> {
+        if !keep {
+            *self.kept.changed.lock() = None;
+        } else if !self.keeps_changed() {
+            self.keep_change_time(self.stat()?.changed);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn keeps_changed(&self) -> bool {
+        self.kept.changed.lock().is_some()
+    }
+
+    pub(crate) fn keep_change_time(&self, time: SystemTime) {
+        *self.kept.changed.lock() = Some(KeptChange { time, is_under_way: false });
+    }
+
+    /// Says whether reads and writes through this handle leave the access time as it is.
+    pub fn keep_accessed(&self, keep: bool) -> Result<()> {
+        self.kept.writes_access.store(!keep, Ordering::Relaxed);
+        let mut flags = fcntl_getfl(&self.file)?;
+        flags.set(OFlags::NOATIME, keep);
+        match fcntl_setfl(&self.file, flags) {
+            // PERM: the node's user does not own the file, so the mount decides. BADF: the handle cannot read anyway.
+            Ok(()) | Err(Errno::PERM | Errno::BADF) => Ok(()),
+            Err(errno) => Err(errno.into()),
+        }
+    }
+
+    /// Makes this handle keep the times that another handle of the file keeps.
+    pub(crate) fn keep_times_like(&self, other: &Handle) {
+        let changed = *other.kept.changed.lock();
+        *self.kept.changed.lock() = changed;
+        self.kept.writes_access.store(other.kept.writes_access.load(Ordering::Relaxed), Ordering::Relaxed);
+        self.keep_written(other.keeps_written.load(Ordering::Relaxed));
+    }
+
+    /// Changes attributes or times. The change time moves unless this handle keeps it.
+    pub fn change_metadata(&self, change: impl FnOnce(&Handle) -> Result<()>) -> Result<()> {
+        if !self.keeps_changed() {
+            return self.with_new_change_time(change);
+        }
+        self.before_change()?;
+        self.with_new_change_time(change)?;
+        let stored = self.current_record()?.and_then(|record| record.changed);
+        if self.change_time_to_store(stored) == stored {
+            return Ok(());
+        }
+        self.change_record(|record| record.changed = self.change_time_to_store(record.changed))
+    }
+
+    /// Reads the change time to keep again, because a change through another handle may have moved it.
+    pub(crate) fn before_change(&self) -> Result<()> {
+        if self.kept.changed.lock().is_none_or(|kept| kept.is_under_way) {
+            return Ok(());
+        }
+        let time = self.stat()?.changed;
+        if let Some(kept) = self.kept.changed.lock().as_mut().filter(|kept| !kept.is_under_way) {
+            *kept = KeptChange { time, is_under_way: true };
+        }
+        Ok(())
+    }
+
+    /// The change time that belongs in the record after a change through this handle, with the moment at which it was stored.
+    pub(crate) fn change_time_to_store(&self, stored: Option<(SystemTime, SystemTime)>) -> Option<(SystemTime, SystemTime)> {
+        let mut kept = self.kept.changed.lock();
+        let KeptChange { time, is_under_way } = kept.as_mut()?;
+        // A young entry covers this change too, so a run of writes stores only two a second.
+        let covers = |(shown, set): &(SystemTime, SystemTime)| {
+            filetime(*shown) == filetime(*time) && set.elapsed().is_ok_and(|age| age < SETTING_LASTS / 2)
+        };
+        *is_under_way = false;
+        stored.filter(covers).or(Some((*time, SystemTime::now())))
+    }
+
+    /// Sets the access time after a write, if the client has asked for that (MS-FSA 2.1.4.17).
+    pub(crate) fn note_write_access(&self) -> Result<()> {
+        if !self.kept.writes_access.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
+        match futimens(&self.file, &Timestamps { last_access: now, last_modification: timespec(None) }) {
+            // Only the owner may set one time alone, and the data is written in any case.
+            Ok(()) | Err(Errno::PERM) => Ok(()),
+            Err(errno) => Err(errno.into()),
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Opens, lists and syncs a folder of the host, and finds a name in it without regard to case.
+
+use std::ffi::CStr;
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::path::{Path, PathBuf};
+
+use rustix::io::Errno;
+
+use crate::base::error::{Error, Result};
+use crate::base::identity::{self, Inode};
+use crate::base::name::Name;
+use crate::base::sys::{self, CWD, Mode, OFlags, Statx, fsync, openat};
+
+/// How often an entry is looked for that was there a moment ago: it may have been renamed meanwhile.
+pub(crate) const ATTEMPTS_MAX: usize = 4;
+
+/// Bytes of entries that are asked of the host at a time while a name is looked for, at least and at most.
+const SCAN_BYTES: (u64, u64) = (8 << 10, 64 << 10);
+
+/// Opens the folder that a share's configuration names.
+pub(crate) fn open_root(path: &Path) -> Result<OwnedFd> {
+    Ok(openat(CWD, path, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?)
+}
+
+/// Opens a directory of an open directory; a symbolic link is refused.
+pub(crate) fn open_directory(parent: impl AsFd, name: impl rustix::path::Arg) -> std::result::Result<OwnedFd, Errno> {
+    openat(parent, name, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())
+}
+
+/// Opens a folder below another, and follows no symbolic link on the way.
+pub(crate) fn open_below(top: impl AsFd, path: &Path) -> Result<OwnedFd> {
+    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    let folder = path.iter().try_fold(top.as_fd().try_clone_to_owned()?, |here, name| openat(here, name, flags, Mode::empty()))?;
+    Ok(open_directory(folder, ".")?)
+}
+
+/// A path that leads to an open file, for calls that take no descriptor.
+pub(crate) fn path_of(file: impl AsFd) -> PathBuf {
+    format!("/proc/self/fd/{}", file.as_fd().as_raw_fd()).into()
+}
+
+/// A file system that cannot sync folders has nothing of them to sync on this machine.
+pub(crate) fn sync_folder(folder: impl AsFd) -> Result<()> {
+    match fsync(folder) {
+        Ok(()) | Err(Errno::INVAL | Errno::OPNOTSUPP | Errno::NOSYS) => Ok(()),
+        Err(errno) => Err(errno.into()),
+    }
+}
+
+/// The names in an open directory, as clients see them.
+pub(crate) fn names(directory: impl AsFd, parse: fn(&str) -> Result<Name>) -> Result<impl Iterator<Item = Result<Name>>> {
+    let entries = sys::list(directory)?;
+    Ok(entries.filter_map(move |entry| match entry {
+        Ok(entry) => Name::of_host(entry.file_name(), parse).map(Ok),
+        Err(errno) => Some(Err(errno.into())),
+    }))
+}
+
+/// The same, where `in_other_case` finds the names that differ in case.
+pub(crate) fn find_with(
+    name: &Name,
+    entry: impl Fn(&Name) -> Result<Statx>,
+    in_other_case: impl Fn(&Name) -> Result<Option<Name>>,
+) -> Result<Option<(Name, Statx)>> {
+    let mut name = name.clone();
+    for _ in 0..ATTEMPTS_MAX {
+        match entry(&name) {
+            Ok(facts) => return Ok(Some((name, facts))),
+            Err(Error::NotFound) => match in_other_case(&name)? {
+                Some(other) => name = other,
+                None => return Ok(None),
+            },
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(None)
+}
+
+/// The first in order of the names that differ in case only: all processes choose the same.
+///
+/// A client that makes a file waits for this, so entries are compared where the host put them. `note` is given each.
+pub(crate) fn scan(
+    directory: &impl AsFd,
+    name: &Name,
+    parse: fn(&str) -> Result<Name>,
+    mut note: impl FnMut(&CStr, Inode),
+) -> Result<Option<Name>> {
+    let mut first: Option<Name> = None;
+    // An entry may take twice as much there as in the directory.
+    let bytes = identity::facts(directory)?.stx_size.saturating_mul(2).clamp(SCAN_BYTES.0, SCAN_BYTES.1);
+    let mut buffer = Vec::with_capacity(usize::try_from(bytes).unwrap_or_default());
+    let mut entries = sys::list_into(open_directory(directory, ".")?, buffer.spare_capacity_mut());
+    while let Some(entry) = entries.next() {
+        let entry = entry?;
+        note(entry.file_name(), Inode { number: entry.ino(), kind: entry.file_type() });
+        if !name.same_bytes(entry.file_name().to_bytes()) {
+            continue;
+        }
+        let Some(other) = Name::of_host(entry.file_name(), parse) else { continue };
+        if first.as_ref().is_none_or(|first| other < *first) {
+            first = Some(other);
+        }
+    }
+    Ok(first)
+}

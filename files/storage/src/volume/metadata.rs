@@ -1,0 +1,15 @@
+//! What a file has besides its name and its data: its id, times, attributes and permissions. These
+//! functions take a descriptor, so a lookup or a listing needs no handle.
+
+mod current_rights;
+pub(crate) mod generation;
+mod host_owned;
+pub(crate) mod ids;
+pub(crate) mod large_attributes;
+pub(crate) mod node_user;
+pub(crate) mod other_share;
+pub(crate) mod records;
+mod security_descriptors;
+pub(crate) mod special_rights;
+pub(crate) mod stored;
+pub(crate) mod unix;
