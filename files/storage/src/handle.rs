@@ -41,6 +41,7 @@ use crate::mount::Cache;
 use crate::mount::late_errors::LateErrors;
 use crate::mount::open_entry::{OpenEntry, WriteAccess};
 use crate::volume::Volume;
+use crate::volume::cache::OpenFile;
 use crate::volume::locks::Guarded;
 use crate::volume::metadata::other_share::STAMP_OF_READ_ONLY;
 
@@ -105,7 +106,7 @@ impl Handle {
     /// For a file that was just opened.
     pub(super) fn new(volume: Volume, opened: OpenEntry, place: Location) -> Result<Handle> {
         let (kind, id) = (kind_of(&opened.facts)?, volume.id_of(&opened.fd, &opened.facts)?);
-        Ok(Handle::with_id(volume, opened, (id, kind), place))
+        Ok(Handle::with_id(volume, opened, id, kind, place))
     }
 
     /// Like [`new`](Handle::new), for a caller that needs the file's metadata next.
@@ -114,10 +115,10 @@ impl Handle {
         // A folder's metadata is mostly cached, because every path through the folder needs it.
         let look = if kind == Kind::File { volume.first_look(&opened)? } else { None };
         let Some((id, look)) = look else { return Handle::new(volume, opened, place) };
-        Ok(Handle { first_look: Some(Box::new(look)), ..Handle::with_id(volume, opened, (id, kind), place) })
+        Ok(Handle { first_look: Some(Box::new(look)), ..Handle::with_id(volume, opened, id, kind, place) })
     }
 
-    pub(super) fn with_id(volume: Volume, opened: OpenEntry, (id, kind): (FileId, Kind), place: Location) -> Handle {
+    pub(super) fn with_id(volume: Volume, opened: OpenEntry, id: FileId, kind: Kind, place: Location) -> Handle {
         let file = Arc::new(HostFile::new(opened.fd, &volume));
         Handle {
             inode: volume.is_on_top_device(&opened.facts).then_some(opened.facts.stx_ino),
@@ -226,6 +227,10 @@ impl Handle {
         *self.location.lock() = PackedLocation::new(place);
     }
 
+    pub(super) fn as_open_file(&self) -> OpenFile<'_> {
+        OpenFile { fd: self.file.as_fd(), id: self.id, kind: self.kind, late_errors: &self.late_errors }
+    }
+
     /// The file that has the data.
     pub(super) fn data(&self) -> Result<&File> {
         match (&self.stream, self.kind) {
@@ -271,7 +276,7 @@ impl Handle {
         if let Some(look) = &self.first_look {
             return Ok(self.stat_of_look(look, cache)?.0);
         }
-        let base = self.volume.stat_of(&self.file, (self.id, self.kind), cache, &self.late_errors)?;
+        let (base, _) = self.volume.stat_and_facts(self.as_open_file(), cache)?;
         let base = self.volume.stat_by_name(base, self.location.lock().last_name());
         match &self.stream {
             Some(stream) => Ok(Stat::of_stream(base, &self.refresh(&stream.file)?)),

@@ -88,7 +88,7 @@ impl Caches {
 }
 
 /// The node's knowledge of its mount. Probes change it while the share is served.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Mount {
     /// The top of the share is on a network or FUSE file system.
     remote: bool,
@@ -123,20 +123,7 @@ impl Mount {
 
     pub(super) fn untried(remote: bool) -> Mount {
         let caches = RwLock::new(if remote { Caches::WORST } else { Caches::default() });
-        Mount {
-            remote,
-            remote_below: false.into(),
-            remote_peer: false.into(),
-            punches: OnceLock::new(),
-            attribute_blocks: 0.into(),
-            snapshot_folder: None,
-            coherent: false,
-            drops_old_pages: false,
-            inodes_differ: false.into(),
-            lacks_noreplace: false.into(),
-            caches,
-            shortcomings: RwLock::default(),
-        }
+        Mount { remote, caches, ..Mount::default() }
     }
 
     /// The mount of a snapshot. Nothing changes there, so no cache is stale.

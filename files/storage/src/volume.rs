@@ -27,7 +27,7 @@ use parking_lot::Mutex;
 use self::cache::item::Items;
 use self::cache::name_cache::NameCache;
 use self::cluster::Cluster;
-use self::folder_syncs::{FolderSyncs, SyncQueue};
+use self::folder_syncs::FolderSyncs;
 use self::graveyard::Graveyard;
 use self::metadata::generation::Generations;
 use self::metadata::node_user::NodeUser;
@@ -62,16 +62,8 @@ struct Inner {
     records: Records,
     graveyard: DropOnThreads<Graveyard>,
     items: DropOnThreads<Items>,
-    /// The id that the root had when it was last opened.
-    root_id: Mutex<Option<FileId>>,
     threads: Threads,
-    name_cache: NameCache,
-    in_process_locks: Arc<InProcessLocks>,
-    /// The entries that listings leave out and that the log has named, each with its folder.
-    unlisted: Mutex<HashSet<(FileId, Name)>>,
-    is_on_ceph: OnceLock<bool>,
-    handle_index: HandleIndex,
-    snapshots: Snapshots,
+    memory: Memory,
     /// Set if this is a snapshot of another volume.
     past: Option<version::Past>,
     /// None on a file system without extended attributes, where ids are computed.
@@ -85,12 +77,27 @@ struct Inner {
     node_user: NodeUser,
     /// The attribute with Samba's ACLs, if an operator has named it.
     acl_attribute: OnceLock<String>,
-    failed_write_backs: AtomicU64,
-    folder_syncs: FolderSyncs,
-    /// See [`note_use`](Volume::note_use).
-    was_used: AtomicBool,
+
     /// The time at which [`unused_for`](Volume::unused_for) has last found `was_used` set.
     used_at: Mutex<Instant>,
+}
+
+/// What a node learns of a volume while it serves it. All of it is empty at first.
+#[derive(Debug, Default)]
+pub(crate) struct Memory {
+    /// The id that the root had when it was last opened.
+    pub(crate) root_id: Mutex<Option<FileId>>,
+    pub(crate) name_cache: NameCache,
+    pub(crate) in_process_locks: Arc<InProcessLocks>,
+    /// The entries that listings leave out and that the log has named, each with its folder.
+    pub(crate) unlisted: Mutex<HashSet<(FileId, Name)>>,
+    pub(crate) handle_index: HandleIndex,
+    pub(crate) snapshots: Snapshots,
+    pub(crate) folder_syncs: FolderSyncs,
+    is_on_ceph: OnceLock<bool>,
+    failed_write_backs: AtomicU64,
+    /// See [`note_use`](Volume::note_use).
+    was_used: AtomicBool,
 }
 
 /// How a node serves a volume.
@@ -207,14 +214,8 @@ impl Volume {
             records,
             graveyard: DropOnThreads::new(Graveyard::default(), &threads),
             items: DropOnThreads::new(Items::default(), &threads),
-            root_id: Mutex::default(),
             threads,
-            name_cache: NameCache::new(),
-            in_process_locks: Arc::default(),
-            unlisted: Mutex::default(),
-            is_on_ceph: OnceLock::new(),
-            handle_index: HandleIndex::default(),
-            snapshots: Snapshots::default(),
+            memory: Memory::default(),
             past: None,
             generations,
             read_only,
@@ -223,27 +224,21 @@ impl Volume {
             host_view,
             node_user,
             acl_attribute: OnceLock::new(),
-            failed_write_backs: AtomicU64::new(0),
-            folder_syncs: FolderSyncs::default(),
-            was_used: false.into(),
+
             used_at: Mutex::new(Instant::now()),
         })))
     }
 
     /// How often a sync or a close has reported that accepted writes may be lost.
     pub fn failed_write_backs(&self) -> u64 {
-        self.0.failed_write_backs.load(Ordering::SeqCst)
-    }
-
-    pub(crate) fn sync_queue(&self, folder: FileId) -> Arc<SyncQueue> {
-        self.0.folder_syncs.queue_of(folder)
+        self.0.memory.failed_write_backs.load(Ordering::SeqCst)
     }
 
     /// Counts the error of a sync or a close, unless the file is only deleted, or the file system
     /// has no sync.
     pub(crate) fn count_failed_write_back(&self, error: Error) {
         if !self.means_deleted(error) && !matches!(error, Error::InvalidParameter | Error::Unsupported) {
-            self.0.failed_write_backs.fetch_add(1, Ordering::SeqCst);
+            self.0.memory.failed_write_backs.fetch_add(1, Ordering::SeqCst);
         }
     }
 
@@ -269,15 +264,15 @@ impl Volume {
     /// Notes that a request uses the volume.
     pub fn note_use(&self) {
         // A store at each request would move the cache line between the processors.
-        if !self.0.was_used.load(Ordering::Relaxed) {
-            self.0.was_used.store(true, Ordering::Relaxed);
+        if !self.0.memory.was_used.load(Ordering::Relaxed) {
+            self.0.memory.was_used.store(true, Ordering::Relaxed);
         }
     }
 
     /// The time since the last use. A use counts from the next call of this method on.
     pub fn unused_for(&self) -> Duration {
         let mut used_at = self.0.used_at.lock();
-        if self.0.was_used.swap(false, Ordering::Relaxed) {
+        if self.0.memory.was_used.swap(false, Ordering::Relaxed) {
             *used_at = Instant::now();
         }
         used_at.elapsed()
@@ -378,24 +373,8 @@ impl Volume {
         &self.0.items
     }
 
-    pub(super) fn in_process_locks(&self) -> &Arc<InProcessLocks> {
-        &self.0.in_process_locks
-    }
-
-    pub(super) fn handle_index(&self) -> &HandleIndex {
-        &self.0.handle_index
-    }
-
-    pub(super) fn snapshot_state(&self) -> &Snapshots {
-        &self.0.snapshots
-    }
-
-    pub(super) fn root_id(&self) -> &Mutex<Option<FileId>> {
-        &self.0.root_id
-    }
-
-    pub(super) fn unlisted(&self) -> &Mutex<HashSet<(FileId, Name)>> {
-        &self.0.unlisted
+    pub(super) fn memory(&self) -> &Memory {
+        &self.0.memory
     }
 
     /// Where attributes are.
@@ -406,11 +385,6 @@ impl Volume {
     /// Where the streams are.
     pub(super) fn streams(&self) -> &OwnedFd {
         &self.0.streams
-    }
-
-    /// The names that are remembered of large folders.
-    pub(super) fn name_cache(&self) -> &NameCache {
-        &self.0.name_cache
     }
 
     /// Where temporary things may be.
@@ -435,7 +409,7 @@ impl Volume {
     }
 
     pub(super) fn is_on_ceph(&self) -> Result<bool> {
-        let known = &self.0.is_on_ceph;
+        let known = &self.0.memory.is_on_ceph;
         known.get().copied().map_or_else(|| is_ceph(self.root_fd()).map(|is| *known.get_or_init(|| is)), Ok)
     }
 }

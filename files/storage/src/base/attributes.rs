@@ -1,7 +1,6 @@
 //! File attributes that the host has no place for.
 
 use std::fmt;
-use std::ops::{BitAnd, BitOr};
 
 use super::stat::Kind;
 
@@ -9,46 +8,40 @@ use super::stat::Kind;
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct Attributes(u32);
 
-impl Attributes {
-    /// FILE_ATTRIBUTE_READONLY.
-    pub const READONLY: Attributes = Attributes(0x0001);
-    /// FILE_ATTRIBUTE_HIDDEN.
-    pub const HIDDEN: Attributes = Attributes(0x0002);
-    /// FILE_ATTRIBUTE_SYSTEM.
-    pub const SYSTEM: Attributes = Attributes(0x0004);
-    /// FILE_ATTRIBUTE_DIRECTORY. It follows from what the thing is, and is never stored.
-    pub const DIRECTORY: Attributes = Attributes(0x0010);
-    /// FILE_ATTRIBUTE_ARCHIVE.
-    pub const ARCHIVE: Attributes = Attributes(0x0020);
-    /// FILE_ATTRIBUTE_NORMAL: none of the others. It is never stored.
-    pub const NORMAL: Attributes = Attributes(0x0080);
-    /// FILE_ATTRIBUTE_TEMPORARY.
-    pub const TEMPORARY: Attributes = Attributes(0x0100);
-    /// FILE_ATTRIBUTE_SPARSE_FILE. No client sets it with the others: it has a control of its own.
-    pub const SPARSE: Attributes = Attributes(0x0200);
-    /// A symbolic link or another special file. It is never stored.
-    pub const REPARSE_POINT: Attributes = Attributes(0x0400);
-    /// FILE_ATTRIBUTE_OFFLINE.
-    pub const OFFLINE: Attributes = Attributes(0x1000);
-    /// FILE_ATTRIBUTE_NOT_CONTENT_INDEXED.
-    pub const NOT_CONTENT_INDEXED: Attributes = Attributes(0x2000);
+bitflags::bitflags! {
+    impl Attributes: u32 {
+        /// FILE_ATTRIBUTE_READONLY.
+        const READONLY = 0x0001;
+        /// FILE_ATTRIBUTE_HIDDEN.
+        const HIDDEN = 0x0002;
+        /// FILE_ATTRIBUTE_SYSTEM.
+        const SYSTEM = 0x0004;
+        /// FILE_ATTRIBUTE_DIRECTORY. It follows from what the thing is, and is never stored.
+        const DIRECTORY = 0x0010;
+        /// FILE_ATTRIBUTE_ARCHIVE.
+        const ARCHIVE = 0x0020;
+        /// FILE_ATTRIBUTE_NORMAL: none of the others. It is never stored.
+        const NORMAL = 0x0080;
+        /// FILE_ATTRIBUTE_TEMPORARY.
+        const TEMPORARY = 0x0100;
+        /// FILE_ATTRIBUTE_SPARSE_FILE. No client sets it with the others: it has a control of its own.
+        const SPARSE = 0x0200;
+        /// A symbolic link or another special file. It is never stored.
+        const REPARSE_POINT = 0x0400;
+        /// FILE_ATTRIBUTE_OFFLINE.
+        const OFFLINE = 0x1000;
+        /// FILE_ATTRIBUTE_NOT_CONTENT_INDEXED.
+        const NOT_CONTENT_INDEXED = 0x2000;
+    }
+}
 
+impl Attributes {
     /// Those that a client may set (MS-FSA 2.1.5.15.2); what else it says is dropped.
     const SETTABLE: u32 = 0x0001 | 0x0002 | 0x0004 | 0x0020 | 0x0100 | 0x1000 | 0x2000;
 
     /// The attributes with these bits, all of them.
     pub const fn new(bits: u32) -> Attributes {
         Attributes(bits)
-    }
-
-    /// The bits.
-    pub const fn bits(self) -> u32 {
-        self.0
-    }
-
-    /// Whether all of `other` are set.
-    pub const fn contains(self, other: Attributes) -> bool {
-        self.0 & other.0 == other.0
     }
 
     /// Those of a file or directory of which nothing is stored, and which every new one has.
@@ -76,22 +69,6 @@ impl Attributes {
             (0, false) => Attributes::NORMAL,
             (stored, false) => Attributes(stored),
         }
-    }
-}
-
-impl BitOr for Attributes {
-    type Output = Attributes;
-
-    fn bitor(self, other: Attributes) -> Attributes {
-        Attributes(self.0 | other.0)
-    }
-}
-
-impl BitAnd for Attributes {
-    type Output = Attributes;
-
-    fn bitand(self, other: Attributes) -> Attributes {
-        Attributes(self.0 & other.0)
     }
 }
 

@@ -80,6 +80,14 @@ fn text_of(errno: i32) -> String {
 /// What operations on files return.
 pub type Result<T> = std::result::Result<T, Error>;
 
+/// Turns [`Error::NotFound`] into `None`, for a caller to whom a missing file is an answer.
+pub(crate) fn if_found<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(Error::NotFound) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
 /// The cause of an [`Error::DiskFull`] on a file system that has room. SMB has one status for all causes, and NFS has one for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NoRoom {

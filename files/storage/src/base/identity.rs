@@ -13,6 +13,9 @@ use super::sys::{AtFlags, FileType, Statx, StatxFlags, StatxTimestamp, XattrFlag
 /// Where the identity of a file is kept on file systems that do not remember when a file was born.
 const STAMP_XATTR: &str = "user.tenure.id";
 
+/// The fields that the node asks for in each `statx`.
+const WANTED: StatxFlags = StatxFlags::BASIC_STATS.union(StatxFlags::BTIME);
+
 /// The id of a file: its inode number and the moment of its birth, in nanoseconds since 1970, both little-endian.
 ///
 /// An inode number alone is given to another file soon after the first is gone. With the moment of birth it is not, as
@@ -43,30 +46,27 @@ pub(crate) fn nanoseconds(time: StatxTimestamp) -> i64 {
 
 /// What the host knows of an open file.
 pub(crate) fn facts(file: impl AsFd) -> Result<Statx> {
-    Ok(statx(file, "", AtFlags::EMPTY_PATH | AtFlags::STATX_SYNC_AS_STAT, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
+    Ok(statx(file, "", AtFlags::EMPTY_PATH | AtFlags::STATX_SYNC_AS_STAT, WANTED)?)
 }
 
 /// The attributes of an open file, past the kernel's cache.
 pub(crate) fn synced_facts(file: impl AsFd) -> Result<Statx> {
-    Ok(statx(file, "", AtFlags::EMPTY_PATH | AtFlags::STATX_FORCE_SYNC, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
+    Ok(statx(file, "", AtFlags::EMPTY_PATH | AtFlags::STATX_FORCE_SYNC, WANTED)?)
 }
 
 /// What the host knows of an entry of a directory; a symbolic link is not followed.
 pub(crate) fn facts_at(directory: impl AsFd, name: &Name) -> Result<Statx> {
-    let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::STATX_SYNC_AS_STAT;
-    Ok(statx(directory, name.on_host(), flags, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
+    Ok(statx(directory, name.on_host(), AtFlags::SYMLINK_NOFOLLOW | AtFlags::STATX_SYNC_AS_STAT, WANTED)?)
 }
 
 /// The attributes that the kernel has of an entry after it has looked the name up.
 pub(crate) fn unsynced_facts_at(directory: impl AsFd, name: &Name) -> Result<Statx> {
-    let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::STATX_DONT_SYNC;
-    Ok(statx(directory, name.on_host(), flags, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
+    Ok(statx(directory, name.on_host(), AtFlags::SYMLINK_NOFOLLOW | AtFlags::STATX_DONT_SYNC, WANTED)?)
 }
 
 /// The attributes of an entry, past the kernel's cache.
 pub(crate) fn synced_facts_at(directory: impl AsFd, name: &Name) -> Result<Statx> {
-    let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::STATX_FORCE_SYNC;
-    Ok(statx(directory, name.on_host(), flags, StatxFlags::BASIC_STATS | StatxFlags::BTIME)?)
+    Ok(statx(directory, name.on_host(), AtFlags::SYMLINK_NOFOLLOW | AtFlags::STATX_FORCE_SYNC, WANTED)?)
 }
 
 /// Whether the file system remembers when a file was born.

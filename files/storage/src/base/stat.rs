@@ -9,10 +9,13 @@ use super::error::{Error, Result};
 use super::formats::record::Record;
 use super::identity;
 use super::name::Name;
-use super::sys::{FileType, Statx, StatxTimestamp, Timespec, UTIME_OMIT};
+use super::sys::{FileType, Statx, StatxTimestamp, Timespec, UTIME_NOW, UTIME_OMIT};
 
 /// Bytes of a block as `stat` counts them, whatever the file system's own are.
 pub(crate) const STAT_BLOCK_BYTES: u64 = 512;
+
+/// The present time, in a call that sets a file's times.
+pub(crate) const NOW: Timespec = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
 
 /// What kind of thing a name means. Nothing else is shown to clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -15,12 +15,12 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustix::buffer::spare_capacity;
-use rustix::fs::{Dev, Dir, RawDir, Stat, StatFs, StatVfs};
+use rustix::fs::{Dev, RawDir, Stat, StatFs, StatVfs};
 use rustix::io::{Errno, Result};
 use rustix::path::Arg;
 
 pub(crate) use rustix::fs::{
-    Access, Advice, AtFlags, CWD, FallocateFlags, FileType, FlockOperation, FsWord, Gid, Mode, OFlags, RenameFlags, SeekFrom,
+    Access, Advice, AtFlags, CWD, Dir, FallocateFlags, FileType, FlockOperation, FsWord, Gid, Mode, OFlags, RenameFlags, SeekFrom,
     StatVfsMountFlags, Statx, StatxAttributes, StatxFlags, StatxTimestamp, Timespec, Timestamps, UTIME_NOW, UTIME_OMIT, Uid,
     XattrFlags, fcntl_getfl, fcntl_setfl, major, makedev, minor,
 };

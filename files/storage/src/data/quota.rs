@@ -88,7 +88,7 @@ impl Handle {
         }
         let last = || self.volume.directory(self.path().base().parent().unwrap_or_default().names());
         let folder = match self.locate().map(|(folder, _)| folder) {
-            Err(Error::NotFound) => last().map(|(folder, _)| folder),
+            Err(Error::NotFound) => last().map(|reached| reached.folder),
             located => located,
         };
         match folder {

@@ -8,8 +8,8 @@ use rustix::io::Errno;
 use crate::base::error::{Error, Result};
 use crate::base::identity;
 use crate::base::mutation::Mutation;
-use crate::base::stat::timespec;
-use crate::base::sys::{self, Statx, Timespec, Timestamps, UTIME_NOW, futimens};
+use crate::base::stat::{NOW, timespec};
+use crate::base::sys::{self, Statx, Timespec, Timestamps, futimens};
 use crate::handle::Handle;
 
 /// A longer write holds the lock of its file for a noticeable time.
@@ -89,8 +89,7 @@ impl Handle {
         match before {
             Some(before) => set_written(&self.file, &before)?,
             None if self.stream.is_some() => {
-                let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
-                futimens(&self.file, &Timestamps { last_access: timespec(None), last_modification: now })?;
+                futimens(&self.file, &Timestamps { last_access: timespec(None), last_modification: NOW })?;
             }
             None => {}
         }

@@ -12,12 +12,13 @@ use std::time::{Duration, SystemTime};
 use parking_lot::Mutex;
 use rustix::io::Errno;
 
-use crate::base::error::{Error, Result};
+use crate::base::error::{Error, Result, if_found};
 use crate::base::identity;
 use crate::base::name::Name;
 use crate::base::stat::{Kind, Stat};
-use crate::base::sys::{self, AtFlags, Mode, OFlags, openat, unlinkat};
-use crate::mount::{self, Cache, Mount, folder, hidden_folder};
+use crate::base::sys::{self, Mode, OFlags, openat};
+use crate::mount::folder::{self, open_private, remove_if_there};
+use crate::mount::{self, Cache, Mount, hidden_folder};
 use crate::volume::Volume;
 
 /// Bytes after which a process goes on in a new file.
@@ -69,7 +70,7 @@ impl Volume {
             let Ok(facts) = identity::facts_at(&directory, &name) else { continue };
             let written = Stat::new(Kind::File, &facts, None).written;
             if SystemTime::now().duration_since(written).is_ok_and(|idle| idle > ABANDONED_AFTER) {
-                remove(&directory, name.as_str())?;
+                remove_if_there(&directory, name.as_str())?;
             }
         }
         Ok(Journal {
@@ -111,10 +112,7 @@ impl Journal {
         };
         follower.look()?;
         for (file, offset) in follower.files.values_mut() {
-            *offset = match self.mount.refresh(&*file) {
-                Err(Error::NotFound) => 0,
-                facts => facts?.stx_size,
-            };
+            *offset = if_found(self.mount.refresh(&*file))?.map_or(0, |facts| facts.stx_size);
         }
         Ok(follower)
     }
@@ -127,12 +125,12 @@ impl Journal {
         };
         if !usable {
             let name = format!("{}{:010}", self.own, state.count);
-            let flags = OFlags::WRONLY | OFlags::APPEND | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-            let file = File::from(openat(&*self.directory, &name, flags, Mode::RUSR | Mode::WUSR)?);
+            let flags = OFlags::WRONLY | OFlags::APPEND | OFlags::CREATE | OFlags::EXCL;
+            let file = open_private(&*self.directory, &name, flags)?;
             state.count += 1;
             if let Some((old, _)) = state.file.replace((name, file)) {
                 // Who follows it has it open, and reads it to its end.
-                remove(&self.directory, &old)?;
+                remove_if_there(&self.directory, &old)?;
             }
         }
         state.file.as_ref().map(|(_, file)| file).ok_or(Error::NotFound)
@@ -144,7 +142,7 @@ impl Drop for Journal {
         let state = self.state.get_mut();
         if let Some((name, _)) = state.file.take() {
             // What is left behind is removed by whoever comes later.
-            remove(&self.directory, &name).ok();
+            remove_if_there(&self.directory, &name).ok();
         }
     }
 }
@@ -224,11 +222,4 @@ fn read_records(file: &File, offset: &mut u64, records: &mut Vec<Vec<u8>>) -> Re
         any = true;
     }
     Ok(any)
-}
-
-fn remove(directory: &OwnedFd, name: &str) -> Result<()> {
-    match unlinkat(directory, name, AtFlags::empty()) {
-        Ok(()) | Err(Errno::NOENT) => Ok(()),
-        Err(errno) => Err(errno.into()),
-    }
 }

@@ -170,7 +170,7 @@ impl Handle {
     /// search.
     pub fn note_kept_as(&self, link: &Link) {
         let place = Location { parent: link.folder, names: link.path.names().to_vec() };
-        self.inode.inspect(|inode| self.volume.note_move((self.id, self.kind), *inode, &place));
+        self.inode.inspect(|inode| self.volume.note_move(self.id, self.kind, *inode, &place));
     }
 
     /// A name that is free below these folders of this bin. It makes the folders that are missing.

@@ -10,12 +10,13 @@ use std::time::{Duration, Instant};
 
 use chrono::Utc;
 
-use crate::base::error::{Error, Result};
+use crate::base::error::{Error, Result, if_found};
 use crate::base::name::Name;
 use crate::base::path::SmbPath;
 use crate::mount::snapshots::folder::SnapshotFolder;
 use crate::mount::snapshots::{Resolve, Snapshot, list, list_and_count};
 use crate::names::directory::Directory;
+use crate::names::walk::Reached;
 use crate::volume::Volume;
 use crate::volume::metadata::records::Records;
 
@@ -29,35 +30,32 @@ const CEPH_DEPTH_MAX: usize = 32;
 impl Volume {
     /// True if its snapshots are those of CephFS.
     pub fn has_ceph_snapshots(&self) -> Result<bool> {
-        let is_named = self.snapshot_state().folder.read().is_some();
+        let is_named = self.memory().snapshots.folder.read().is_some();
         Ok(!is_named && self.is_on_ceph()?)
     }
 
     /// Opens the folder of the snapshots of the whole volume. None if it has none.
     fn open_snapshots(&self, resolve: Resolve<'_>) -> Result<Option<(OwnedFd, Option<Arc<SnapshotFolder>>)>> {
-        let named = self.snapshot_state().folder.read().clone();
+        let named = self.memory().snapshots.folder.read().clone();
         let opened = match &named {
             Some(folder) => folder.open(self.root_fd(), resolve),
             None if self.is_on_ceph()? => self.ceph_snapshots_of(self.root_fd()),
             None => return Ok(None),
         };
-        match opened {
-            Err(Error::NotFound) => Ok(None),
-            opened => Ok(Some((opened?, named))),
-        }
+        Ok(if_found(opened)?.map(|folder| (folder, named)))
     }
 
     /// The snapshots of the whole volume as they are now, oldest first.
     pub fn snapshots(&self, resolve: Resolve<'_>) -> Result<Arc<[Snapshot]>> {
         let Some((folder, named)) = self.open_snapshots(resolve)? else { return Ok(Arc::default()) };
         let all: Arc<[Snapshot]> = list(&folder, named.as_deref())?.into();
-        *self.snapshot_state().listed.lock() = Some((Instant::now(), Arc::clone(&all)));
+        *self.memory().snapshots.listed.lock() = Some((Instant::now(), Arc::clone(&all)));
         Ok(all)
     }
 
     /// Says why clients get no previous versions from the folder that an operator has named, or not the newest ones.
     pub fn snapshot_problem(&self, resolve: Resolve<'_>) -> Option<String> {
-        let named = self.snapshot_state().folder.read().clone()?;
+        let named = self.memory().snapshots.folder.read().clone()?;
         let look = || {
             let folder = named.open(self.root_fd(), resolve)?;
             let (all, unreadable) = list_and_count(&folder, Some(&named))?;
@@ -125,7 +123,7 @@ impl Volume {
             return Err(Error::NotFound);
         }
         let find = |all: &[Snapshot]| all.iter().find(|snapshot| snapshot.seconds == seconds).cloned();
-        let listed = self.snapshot_state().listed.lock().clone().filter(|(since, _)| since.elapsed() < LISTED_FOR);
+        let listed = self.memory().snapshots.listed.lock().clone().filter(|(since, _)| since.elapsed() < LISTED_FOR);
         let known = listed.and_then(|(_, all)| find(&all));
         if let Some(snapshot) = if known.is_some() { known } else { find(&self.snapshots(resolve)?) } {
             let (folder, _) = self.open_snapshots(resolve)?.ok_or(Error::NotFound)?;
@@ -134,7 +132,7 @@ impl Volume {
         for (depth, live) in self.ceph_folders_toward(path)? {
             let folder = self.ceph_snapshots_of(&live)?;
             if let Some(snapshot) = find(&list(&folder, None)?) {
-                let (mut above, names) = self.described_directory(&path.names()[..depth], false)?;
+                let Reached { folder: mut above, names } = self.described_directory(&path.names()[..depth], false)?;
                 above.descriptors.pop();
                 return Ok((self.of_snapshot(snapshot.open(&folder)?, above.descriptors)?, names));
             }

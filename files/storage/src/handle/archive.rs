@@ -19,7 +19,7 @@ impl Handle {
             return Ok(());
         }
         self.change_record(|record| {
-            record.attributes = record.attributes | Attributes::ARCHIVE;
+            record.attributes |= Attributes::ARCHIVE;
             record.changed = self.change_time_to_store(record.changed);
         })
     }

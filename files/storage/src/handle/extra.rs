@@ -14,7 +14,7 @@ impl Handle {
         match extra {
             Extra::SecurityDescriptor => match &self.first_look {
                 Some(look) => self.descriptor_of_look(look),
-                None => self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors),
+                None => self.volume.descriptor(self.as_open_file(), None),
             },
             Extra::ExtendedAttributes => self.volume.extra(&self.file, self.id, extra),
             Extra::Maker => match self.volume.extra(&self.file, self.id, extra) {

@@ -130,7 +130,7 @@ impl Handle {
         let descriptor = if self.volume.is_unix() && look.shows_permissions {
             self.volume.unix_rights_with(&self.file, self.id, &look.facts)?.encode()
         } else {
-            self.volume.descriptor_with(&self.file, self.id, self.kind, &self.late_errors, Some(&look.facts))?
+            self.volume.descriptor(self.as_open_file(), Some(&look.facts))?
         };
         Ok(look.descriptor.get_or_init(|| descriptor).clone())
     }

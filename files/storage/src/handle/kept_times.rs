@@ -11,8 +11,8 @@ use rustix::io::Errno;
 use super::Handle;
 use crate::base::error::Result;
 use crate::base::formats::record::{SETTING_LASTS, filetime};
-use crate::base::stat::timespec;
-use crate::base::sys::{OFlags, Timespec, Timestamps, UTIME_NOW, fcntl_getfl, fcntl_setfl, futimens};
+use crate::base::stat::{NOW, timespec};
+use crate::base::sys::{OFlags, Timestamps, fcntl_getfl, fcntl_setfl, futimens};
 
 /// The times that changes through one handle leave alone (MS-FSA 2.1.1.6).
 #[derive(Debug, Default)]
@@ -111,8 +111,8 @@ impl Handle {
         if !self.kept.writes_access.load(Ordering::Relaxed) {
             return Ok(());
         }
-        let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
-        match futimens(&self.file, &Timestamps { last_access: now, last_modification: timespec(None) }) {
+
+        match futimens(&self.file, &Timestamps { last_access: NOW, last_modification: timespec(None) }) {
             // Only the owner may set one time alone, and the data is written in any case.
             Ok(()) | Err(Errno::PERM) => Ok(()),
             Err(errno) => Err(errno.into()),

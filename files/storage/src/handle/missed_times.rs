@@ -12,8 +12,8 @@ use rustix::io::Errno;
 use super::Handle;
 use crate::base::error::Result;
 use crate::base::identity;
-use crate::base::stat::{time_of, timespec};
-use crate::base::sys::{Timespec, Timestamps, UTIME_NOW, fchown, futimens};
+use crate::base::stat::{NOW, time_of, timespec};
+use crate::base::sys::{Timestamps, fchown, futimens};
 
 impl Handle {
     fn may_miss_times(&self) -> bool {
@@ -45,7 +45,7 @@ impl Handle {
             return Ok(());
         }
         // A user who may write the file can set only both times together.
-        let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
-        Ok(futimens(file, &Timestamps { last_access: now, last_modification: now })?)
+
+        Ok(futimens(file, &Timestamps { last_access: NOW, last_modification: NOW })?)
     }
 }

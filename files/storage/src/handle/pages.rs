@@ -45,7 +45,7 @@ impl Handle {
     /// Makes sure that the mount has no old data. Under a promise that takes one refresh, and reads then run side by side.
     pub(crate) fn refreshed(&self, item: Option<&Item>) -> Result<Option<InProcessGuard>> {
         if item.is_some_and(|item| item.facts().has_new_pages) {
-            return Ok(Some(self.volume.in_process_locks().share(self.id, REMOTE_WAIT_MAX)));
+            return Ok(Some(self.volume.memory().in_process_locks.share(self.id, REMOTE_WAIT_MAX)));
         }
         let turn = self.without_old_pages(item)?;
         if turn.is_some() && item.is_none() {
@@ -66,7 +66,7 @@ impl Handle {
         if self.volume.mount().caches().data == Cache::Coherent {
             return Ok(None);
         }
-        let (file, turn) = (self.data()?, self.volume.in_process_locks().wait(self.id, REMOTE_WAIT_MAX));
+        let (file, turn) = (self.data()?, self.volume.memory().in_process_locks.wait(self.id, REMOTE_WAIT_MAX));
         let Some(item) = item else {
             let present = || self.volume.refresh(file, None, self.mount_cache(), &self.late_errors).ok();
             if self.stream.is_some() || !self.volume.items().settled.has(self.id, present) {
@@ -82,7 +82,7 @@ impl Handle {
 
     /// Like [`renew_pages`](Handle::renew_pages), and waits for the file's other reads and writes first.
     pub(crate) fn wait_and_renew_pages(&self, item: &Item) -> Result<Statx> {
-        let _turn = self.volume.in_process_locks().wait(self.id, REMOTE_WAIT_MAX);
+        let _turn = self.volume.memory().in_process_locks.wait(self.id, REMOTE_WAIT_MAX);
         self.renew_pages(item)
     }
 

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 use super::host_file::HostFile;
 use super::{Handle, OpenStream};
-use crate::base::error::{Error, Result};
+use crate::base::error::{Error, Result, if_found};
 use crate::base::identity;
 use crate::base::name::Name;
 use crate::base::stat::{Kind, Stat};
@@ -169,9 +169,8 @@ impl OpenStream {
     fn entry(&self, mount: &Mount, directory: &OwnedFd) -> Result<Name> {
         // An inode number is not given to another file as long as this one is open.
         let inode = identity::facts(&self.file)?.stx_ino;
-        let is_it = |name: &Name| match mount.entry(directory, None, name) {
-            Err(Error::NotFound) => Ok(false),
-            facts => facts.map(|facts| facts.stx_ino == inode),
+        let is_it = |name: &Name| {
+            if_found(mount.entry(directory, None, name)).map(|found| found.is_some_and(|facts| facts.stx_ino == inode))
         };
         let last = self.name.lock().clone();
         if is_it(&last)? {

@@ -14,12 +14,12 @@ use rustix::io::Errno;
 
 use super::Mount;
 use super::entries::look_up_again;
-use super::folder::{open_directory, open_root, sync_folder};
+use super::folder::{open_directory, open_root, remove_if_there, sync_folder, texts_of};
 use super::hidden_folder::{self, HIDDEN};
 use crate::base::error::Result;
 use crate::base::identity;
 use crate::base::name::Name;
-use crate::base::sys::{self, AtFlags, CWD, StatxFlags, unlinkat};
+use crate::base::sys::{self, AtFlags, CWD, StatxFlags};
 
 const CLUSTERS: &str = "clusters";
 const SLOW_PREFIX: &str = "slow-";
@@ -78,8 +78,7 @@ impl Claims {
     }
 
     fn list(&mut self) -> Result<()> {
-        let names = sys::list(&self.folder)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
-        self.names = names.collect::<Result<_>>()?;
+        self.names = texts_of(sys::list(&self.folder)?)?;
         Ok(())
     }
 
@@ -125,9 +124,6 @@ impl Claims {
 
     fn remove_file(&self, name: &str) -> Result<()> {
         look_up_again(&self.folder, &Name::exact(name.as_bytes())?);
-        match unlinkat(&self.folder, name, AtFlags::empty()) {
-            Ok(()) | Err(Errno::NOENT) => Ok(()),
-            Err(errno) => Err(errno.into()),
-        }
+        remove_if_there(&self.folder, name)
     }
 }

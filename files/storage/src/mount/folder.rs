@@ -1,15 +1,17 @@
 //! Opens, lists and syncs a folder of the host, and finds a name in it without regard to case.
 
 use std::ffi::CStr;
+use std::fs::File;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::path::{Path, PathBuf};
 
 use rustix::io::Errno;
+use rustix::path::Arg;
 
 use crate::base::error::{Error, Result};
 use crate::base::identity::{self, Inode};
 use crate::base::name::Name;
-use crate::base::sys::{self, CWD, Mode, OFlags, Statx, fsync, openat};
+use crate::base::sys::{self, AtFlags, CWD, Dir, Mode, OFlags, Statx, fsync, openat, unlinkat};
 
 /// How often an entry is looked for that was there a moment ago: it may have been renamed meanwhile.
 pub(crate) const ATTEMPTS_MAX: usize = 4;
@@ -23,8 +25,30 @@ pub(crate) fn open_root(path: &Path) -> Result<OwnedFd> {
 }
 
 /// Opens a directory of an open directory; a symbolic link is refused.
-pub(crate) fn open_directory(parent: impl AsFd, name: impl rustix::path::Arg) -> std::result::Result<OwnedFd, Errno> {
+pub(crate) fn open_directory(parent: impl AsFd, name: impl Arg) -> std::result::Result<OwnedFd, Errno> {
     openat(parent, name, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())
+}
+
+/// Like [`open_directory`]. None if the folder has no such entry.
+pub(crate) fn open_if_there(parent: impl AsFd, name: impl Arg) -> Result<Option<OwnedFd>> {
+    match open_directory(parent, name) {
+        Err(Errno::NOENT) => Ok(None),
+        opened => Ok(Some(opened?)),
+    }
+}
+
+/// Opens a file that the nodes keep for themselves, and follows no symbolic link. If the flags make
+/// the file, only the node's user may use it.
+pub(crate) fn open_private(folder: impl AsFd, name: impl Arg, flags: OFlags) -> Result<File> {
+    Ok(openat(folder, name, flags | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::RUSR | Mode::WUSR)?.into())
+}
+
+/// Removes a file. It is no error if the file is gone, because another node may have been quicker.
+pub(crate) fn remove_if_there(folder: impl AsFd, name: impl Arg) -> Result<()> {
+    match unlinkat(folder, name, AtFlags::empty()) {
+        Err(Errno::NOENT) => Ok(()),
+        removed => Ok(removed?),
+    }
 }
 
 /// Opens a folder below another, and follows no symbolic link on the way.
@@ -56,7 +80,22 @@ pub(crate) fn names(directory: impl AsFd, parse: fn(&str) -> Result<Name>) -> Re
     }))
 }
 
-/// The same, where `in_other_case` finds the names that differ in case.
+/// The names of all entries as text, with `.` and `..`.
+pub(crate) fn texts_of(entries: Dir) -> Result<Vec<String>> {
+    entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+}
+
+/// True if a folder has no entries besides `.` and `..`.
+pub(crate) fn lists_nothing(entries: Dir) -> Result<bool> {
+    for entry in entries {
+        if !matches!(entry?.file_name().to_bytes(), b"." | b"..") {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// The entry of exactly this name, or else the one that `in_other_case` finds.
 pub(crate) fn find_with(
     name: &Name,
     entry: impl Fn(&Name) -> Result<Statx>,

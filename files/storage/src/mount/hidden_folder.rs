@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use rustix::io::Errno;
 use sha2::Digest;
 
-use super::folder::open_directory;
+use super::folder::{open_directory, open_private};
 use crate::base::error::Result;
 use crate::base::formats::record::Record;
 use crate::base::sys::{self, AtFlags, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
@@ -31,8 +31,7 @@ pub(crate) fn directory(parent: impl AsFd, name: &str) -> Result<OwnedFd> {
         Ok(()) | Err(Errno::EXIST) => {}
         Err(errno) => return Err(errno.into()),
     }
-    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    Ok(openat(&parent, name, flags, Mode::empty())?)
+    Ok(open_directory(parent, name)?)
 }
 
 /// Opens the hidden directory and that of the streams, without making them. None if the folder was never a share.
@@ -87,8 +86,7 @@ pub(crate) fn replace(directory: impl AsFd, name: &str, bytes: &[u8], synced: bo
 
 /// Like [`replace`], with this name for the file while it is written.
 pub(crate) fn replace_through(directory: impl AsFd, temporary: &str, name: &str, bytes: &[u8], synced: bool) -> Result<()> {
-    let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let file = File::from(openat(&directory, temporary, flags, Mode::RUSR | Mode::WUSR)?);
+    let file = open_private(&directory, temporary, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
     let write = || -> Result<()> {
         sys::write_all(&file, bytes)?;
         if synced {

@@ -95,11 +95,11 @@ pub(crate) fn mounts_of(file: impl AsFd) -> Result<Vec<MountEntry>> {
 }
 
 pub(crate) fn all_mounts() -> Result<Vec<MountEntry>> {
-    Ok(parse(&std::fs::read("/proc/self/mountinfo")?, None))
+    Ok(MountTable::read()?.0)
 }
 
 pub(crate) fn mounts_of_device(device: &str) -> Result<Vec<MountEntry>> {
-    Ok(parse(&std::fs::read("/proc/self/mountinfo")?, Some(device)))
+    Ok(MountTable::read()?.of_device(device))
 }
 
 /// All mounts of the process. It tells where two paths lead to the same files through a bind mount.
@@ -114,7 +114,7 @@ impl MountTable {
 
     /// One mount point for each mounted CephFS, without bind mounts of its folders.
     pub fn ceph_points() -> std::io::Result<Vec<PathBuf>> {
-        let mut all = parse(&std::fs::read("/proc/self/mountinfo")?, None);
+        let mut all = MountTable::read()?.0;
         all.retain(|mount| mount.file_system == FileSystem::Ceph && mount.shows_top());
         all.sort_by(|one, other| one.device.cmp(&other.device));
         all.dedup_by(|one, other| one.device == other.device);
@@ -127,7 +127,11 @@ impl MountTable {
     }
 
     pub(super) fn parse(table: &[u8]) -> MountTable {
-        MountTable(parse(table, None))
+        MountTable(table.split(|byte| *byte == b'\n').filter_map(parse_line).collect())
+    }
+
+    fn of_device(self, device: &str) -> Vec<MountEntry> {
+        self.0.into_iter().filter(|mount| mount.device == device).collect()
     }
 
     /// The folder at a path, and then the folders that are mounted below it.
@@ -144,36 +148,34 @@ impl MountTable {
     }
 }
 
-/// The mounts of one device, or all.
-fn parse(table: &[u8], device: Option<&str>) -> Vec<MountEntry> {
-    let entry = |line: &[u8]| {
-        let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
-        let [_, _, own, root, point, rest @ ..] = fields.as_slice() else { return None };
-        let [.., b"-", kind, source, options] = rest else { return None };
-        let file_system = match *kind {
-            b"ceph" | b"fuse.ceph" | b"fuse.ceph-fuse" => FileSystem::Ceph,
-            b"fuse.glusterfs" => FileSystem::Gluster,
-            b"zfs" => FileSystem::Zfs,
-            b"ext2" | b"ext3" | b"ext4" => FileSystem::Ext4,
-            b"xfs" => FileSystem::Xfs,
-            b"nfs" | b"nfs4" => FileSystem::Nfs,
-            b"fuse.mfs" | b"fuse.moosefs" => FileSystem::Moose,
-            b"fuse" if source.starts_with(b"mfs#") || source.starts_with(br"mfs\043") => FileSystem::Moose,
-            b"fuse.seaweedfs" => FileSystem::Seaweed,
-            b"fuse.rclone" => FileSystem::Rclone,
-            _ => FileSystem::Other,
-        };
-        device.is_none_or(|device| *own == device.as_bytes()).then(|| MountEntry {
-            file_system,
-            is_fuse: kind.starts_with(b"fuse"),
-            device: String::from_utf8_lossy(own).into_owned(),
-            source: OsString::from_vec(unescaped(source)).into(),
-            point: OsString::from_vec(unescaped(point)).into(),
-            root: OsString::from_vec(unescaped(root)).into(),
-            options: String::from_utf8_lossy(&unescaped(options)).into_owned(),
-        })
+/// Reads one line of the list. The crate `procfs-core` would not do: it leaves the kernel's escapes in
+/// the paths, and refuses a path that is not UTF-8.
+fn parse_line(line: &[u8]) -> Option<MountEntry> {
+    let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
+    let [_, _, own, root, point, rest @ ..] = fields.as_slice() else { return None };
+    let [.., b"-", kind, source, options] = rest else { return None };
+    let file_system = match *kind {
+        b"ceph" | b"fuse.ceph" | b"fuse.ceph-fuse" => FileSystem::Ceph,
+        b"fuse.glusterfs" => FileSystem::Gluster,
+        b"zfs" => FileSystem::Zfs,
+        b"ext2" | b"ext3" | b"ext4" => FileSystem::Ext4,
+        b"xfs" => FileSystem::Xfs,
+        b"nfs" | b"nfs4" => FileSystem::Nfs,
+        b"fuse.mfs" | b"fuse.moosefs" => FileSystem::Moose,
+        b"fuse" if source.starts_with(b"mfs#") || source.starts_with(br"mfs\043") => FileSystem::Moose,
+        b"fuse.seaweedfs" => FileSystem::Seaweed,
+        b"fuse.rclone" => FileSystem::Rclone,
+        _ => FileSystem::Other,
     };
-    table.split(|byte| *byte == b'\n').filter_map(entry).collect()
+    Some(MountEntry {
+        file_system,
+        is_fuse: kind.starts_with(b"fuse"),
+        device: String::from_utf8_lossy(own).into_owned(),
+        source: OsString::from_vec(unescaped(source)).into(),
+        point: OsString::from_vec(unescaped(point)).into(),
+        root: OsString::from_vec(unescaped(root)).into(),
+        options: String::from_utf8_lossy(&unescaped(options)).into_owned(),
+    })
 }
 
 /// The kernel writes spaces and backslashes as a backslash and three octal digits.
@@ -190,7 +192,7 @@ fn unescaped(field: &[u8]) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use super::{FileSystem, MountTable, Path, parse};
+    use super::{FileSystem, MountTable, Path};
 
     #[test]
     fn a_bind_mount_does_not_hide_where_it_leads() {
@@ -209,7 +211,8 @@ mod tests {
             40 21 0:50 / /mnt/our\\040files rw shared:7 master:2 - fuse.glusterfs store:/v0 rw,allow_other\n\
             41 21 0:50 /sales /srv/sales rw - fuse.glusterfs store:/v0 rw,allow_other\n\
             42 21 0:5 / /mnt/ceph rw - ceph 10.0.0.1:/ rw,snapdirname=old\n";
-        let found: Vec<_> = parse(table, Some("0:50"))
+        let found: Vec<_> = MountTable::parse(table)
+            .of_device("0:50")
             .into_iter()
             .map(|mount| (mount.file_system, mount.point.clone(), mount.shows_top()))
             .collect();
@@ -217,7 +220,7 @@ mod tests {
             found,
             [(FileSystem::Gluster, "/mnt/our files".into(), true), (FileSystem::Gluster, "/srv/sales".into(), false)]
         );
-        let [ceph] = &parse(table, Some("0:5"))[..] else { panic!("one mount has that device") };
+        let [ceph] = &MountTable::parse(table).of_device("0:5")[..] else { panic!("one mount has that device") };
         assert_eq!((ceph.file_system, ceph.options.as_str()), (FileSystem::Ceph, "rw,snapdirname=old"));
     }
 }

@@ -10,15 +10,13 @@ use std::path::Path;
 use rustix::io::Errno;
 
 use super::entries::{is_listed, look_up_again};
-use super::folder::{open_directory, open_root};
+use super::folder::{open_directory, open_private, open_root};
 use super::probe_turns::{self, ProbeTurns, TURNS};
 use super::{Cache, Caches, Mount, hidden_folder};
-use crate::base::error::{Error, Result};
+use crate::base::error::{Error, Result, if_found};
 use crate::base::identity;
 use crate::base::name::Name;
-use crate::base::sys::{
-    self, AtFlags, FlockOperation, Mode, OFlags, XattrFlags, fgetxattr, flock, fsetxattr, openat, renameat, unlinkat,
-};
+use crate::base::sys::{self, AtFlags, FlockOperation, OFlags, XattrFlags, fgetxattr, flock, fsetxattr, renameat, unlinkat};
 use crate::mount;
 
 /// The other node overwrites this file without changing its size.
@@ -197,10 +195,7 @@ impl Probe {
             if cache != Cache::Coherent {
                 look_up_again(folder, name);
             }
-            match identity::facts_at(folder, name) {
-                Err(Error::NotFound) => Ok(false),
-                found => found.map(|_| true),
-            }
+            if_found(identity::facts_at(folder, name)).map(|facts| facts.is_some())
         };
         let old_stays = if cache == Cache::Daemon { is_listed(folder, &old)? } else { is_found(&old)? };
         // A cache would show the old name. GlusterFS shows neither while it has no connection to the file's brick.
@@ -259,7 +254,7 @@ fn folder_name(number: u64) -> String {
 }
 
 pub(crate) fn open(folder: &OwnedFd, name: &str, more: OFlags) -> Result<File> {
-    Ok(openat(folder, name, OFlags::RDWR | OFlags::NOFOLLOW | OFlags::CLOEXEC | more, Mode::RUSR | Mode::WUSR)?.into())
+    open_private(folder, name, OFlags::RDWR | more)
 }
 
 /// None if the file ends before the number does.

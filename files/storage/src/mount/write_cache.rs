@@ -8,11 +8,11 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use super::folder::{open_root, sync_folder};
+use super::folder::{open_private, open_root, sync_folder};
 use super::hidden_folder::{self, HIDDEN};
 use super::mount_table::all_mounts;
-use crate::base::error::{Error, Result};
-use crate::base::sys::{self, AtFlags, Mode, OFlags, major, minor, openat, syncfs, unlinkat};
+use crate::base::error::{Error, Result, if_found};
+use crate::base::sys::{self, AtFlags, OFlags, major, minor, syncfs, unlinkat};
 use crate::mount;
 
 /// A file in the hidden folder of a share on a local disk. The file has the id of the cache through
@@ -64,10 +64,9 @@ impl WriteCache {
     /// noted one.
     pub fn last_of(share: &Path) -> Result<Option<WriteCache>> {
         let mut text = Vec::new();
-        match open_in(hidden_folder::directory(open_root(share)?, HIDDEN)?, LAST_CACHE, OFlags::RDONLY) {
-            Err(Error::NotFound) => return Ok(None),
-            file => sys::read_up_to(&file?, ID_DIGITS, &mut text)?,
-        };
+        let hidden = hidden_folder::directory(open_root(share)?, HIDDEN)?;
+        let Some(file) = if_found(open_in(hidden, LAST_CACHE, OFlags::RDONLY))? else { return Ok(None) };
+        sys::read_up_to(&file, ID_DIGITS, &mut text)?;
         Ok(u64::from_str_radix(&String::from_utf8_lossy(&text), 16).ok().map(WriteCache))
     }
 
@@ -95,7 +94,7 @@ pub fn try_storage(share: &Path, node: &str) -> Result<()> {
 }
 
 fn open_in(folder: impl AsFd, name: &str, flags: OFlags) -> Result<File> {
-    Ok(openat(folder, name, flags | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::RUSR | Mode::WUSR)?.into())
+    open_private(folder, name, flags | OFlags::NONBLOCK)
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ use crate::base::stat::{Kind, time_of};
 use crate::base::sys::{self, AtFlags, readlinkat, renameat, symlinkat, unlinkat};
 use crate::handle::Handle;
 use crate::mount::entries::look_up_again;
-use crate::mount::folder::open_directory;
+use crate::mount::folder::{open_directory, remove_if_there};
 use crate::mount::hidden_folder;
 use crate::volume::Volume;
 use crate::volume::places::{IndexEntry, Place};
@@ -72,7 +72,7 @@ pub(super) fn if_there<T>(found: Result<T>) -> Result<Option<T>> {
 impl Volume {
     /// Says whether clients find files of this volume by their ids, so that renames and deletions have to update the records.
     pub fn keep_places(&self, keep: bool) {
-        self.handle_index().are_kept.store(keep, Ordering::Relaxed);
+        self.memory().handle_index.are_kept.store(keep, Ordering::Relaxed);
     }
 
     /// Opens a file, folder or special file whose place has been recorded. [`Error::NotFound`] if it is gone.
@@ -101,7 +101,7 @@ impl Volume {
             Some(found) => found,
             None => self.open_compact(id, root)?.ok_or(Error::NotFound)?,
         };
-        if self.handle_index().with_time(id).is_some_and(|(_, written)| written + RENEWED_AFTER < now()) {
+        if self.memory().handle_index.with_time(id).is_some_and(|(_, written)| written + RENEWED_AFTER < now()) {
             self.record_entry(&found)?;
         }
         Ok(found.into())
@@ -122,18 +122,18 @@ impl Volume {
     fn open_compact(&self, id: FileId, root: FileId) -> Result<Option<Object>> {
         for place in self.places_of(id)? {
             let Some(Object::File(folder)) = self.open_linked(place.folder, root)? else { continue };
-            let mut name = self.handle_index().name_at(&place);
+            let mut name = self.memory().handle_index.name_at(&place);
             if name.is_none() {
                 // The wanted hash sorts first, so the window has that name even in a huge folder.
                 let window = folder.window(|name| Some((name_hash(name).wrapping_sub(place.name), name.clone())))?;
                 name = window.entries.first().filter(|(distance, _)| *distance == 0).map(|(_, name)| name.clone());
                 let names = window.entries.into_iter().map(|(distance, name)| (distance.wrapping_add(place.name), name));
-                self.handle_index().keep_names(place.folder, names.collect(), window.bytes);
+                self.memory().handle_index.keep_names(place.folder, names.collect(), window.bytes);
             }
             if let Some(name) = name
                 && let Some(found) = if_there(folder.open_entry(&name, OpenMode::BY_ID))?.filter(|found| found.id() == id)
             {
-                self.handle_index().put(id, IndexEntry { folder: place.folder, inode: place.inode, name }, place.written);
+                self.memory().handle_index.put(id, IndexEntry { folder: place.folder, inode: place.inode, name }, place.written);
                 return Ok(Some(found));
             }
         }
@@ -160,23 +160,23 @@ impl Volume {
     /// Records the place of a special file whose folder has a record.
     pub fn record_special(&self, link: &Special) -> Result<()> {
         let name = link.path.file_name().ok_or(Error::NotFound)?.clone();
-        self.note_place((link.id, Kind::File), IndexEntry { folder: link.parent, inode: link.inode, name })?;
+        self.note_place(link.id, Kind::File, IndexEntry { folder: link.parent, inode: link.inode, name })?;
         self.save_places()
     }
 
     /// Updates the record of a file that this node has renamed. Writing a compact record costs less than looking for one.
-    pub(crate) fn note_move(&self, (id, kind): (FileId, Kind), inode: u64, Location { parent, names }: &Location) {
-        let Some((name, above)) = names.split_last().filter(|_| self.handle_index().are_kept.load(Ordering::Relaxed)) else {
+    pub(crate) fn note_move(&self, id: FileId, kind: Kind, inode: u64, Location { parent, names }: &Location) {
+        let Some((name, above)) = names.split_last().filter(|_| self.memory().handle_index.are_kept.load(Ordering::Relaxed)) else {
             return;
         };
         let update = || {
             if (kind != Kind::File || self.is_read_only()) && self.read_place(id)?.is_none() {
                 return Ok(());
             }
-            if self.handle_index().get(*parent).is_none() {
+            if self.memory().handle_index.get(*parent).is_none() {
                 self.record_path(&SmbPath::of_names(above.to_vec(), None))?;
             }
-            self.write_place((id, kind), IndexEntry { folder: *parent, inode, name: name.clone() })?;
+            self.write_place(id, kind, IndexEntry { folder: *parent, inode, name: name.clone() })?;
             self.save_places()
         };
         if let Err(error) = update() {
@@ -186,20 +186,16 @@ impl Volume {
 
     /// Removes the record of a file that has lost its last name.
     pub(crate) fn forget_place(&self, id: FileId, kind: Kind) {
-        if !self.handle_index().are_kept.load(Ordering::Relaxed) {
+        if !self.memory().handle_index.are_kept.load(Ordering::Relaxed) {
             return;
         }
-        self.handle_index().forget([id]);
+        self.memory().handle_index.forget([id]);
         if !self.is_read_only() {
             self.add_place(Place::deleted(id));
         }
         // Only an older version has given a file a symbolic link as its record. `sweep_links`
         // removes those later.
-        let may_have_link = kind == Kind::Directory;
-        let unlinked = match if may_have_link { unlinkat(self.hidden(), record_of(id), AtFlags::empty()) } else { Ok(()) } {
-            Err(Errno::NOENT) => Ok(()),
-            unlinked => unlinked.map_err(Error::from),
-        };
+        let unlinked = if kind == Kind::Directory { remove_if_there(self.hidden(), record_of(id)) } else { Ok(()) };
         if let Err(error) = self.save_places().and(unlinked) {
             tracing::warn!(%error, file = %id, "cannot remove the record of a deleted file; it still takes room");
         }
@@ -208,7 +204,7 @@ impl Volume {
     fn recorded_path(&self, mut id: FileId, root: FileId, from_disk: bool) -> Result<Option<SmbPath>> {
         let mut names = Vec::new();
         while id != root {
-            let indexed = if from_disk { self.read_place(id)? } else { self.handle_index().get(id) };
+            let indexed = if from_disk { self.read_place(id)? } else { self.memory().handle_index.get(id) };
             let Some(indexed) = indexed.filter(|_| names.len() < DEPTH_MAX) else { return Ok(None) };
             names.push(indexed.name);
             id = indexed.folder;
@@ -220,7 +216,7 @@ impl Volume {
     /// Reads a record past the mount's caches.
     fn read_place(&self, id: FileId) -> Result<Option<IndexEntry>> {
         if self.is_read_only() {
-            return Ok(self.handle_index().get(id));
+            return Ok(self.memory().handle_index.get(id));
         }
         let read = || {
             let (folder, name) = (open_directory(self.hidden(), folder_of(id))?, Name::file(&id.to_string())?);
@@ -230,22 +226,27 @@ impl Volume {
             Ok(readlinkat(&folder, name.on_host(), Vec::new())?)
         };
         let indexed = if_there(read())?.and_then(|text| IndexEntry::decode(text.as_bytes()));
-        Ok(indexed.inspect(|indexed| self.handle_index().put(id, indexed.clone(), now())))
+        Ok(indexed.inspect(|indexed| self.memory().handle_index.put(id, indexed.clone(), now())))
     }
 
-    fn note_place(&self, (id, kind): (FileId, Kind), indexed: IndexEntry) -> Result<()> {
-        if self.handle_index().with_time(id).is_some_and(|(known, written)| known == indexed && now() <= written + RENEWED_AFTER) {
+    fn note_place(&self, id: FileId, kind: Kind, indexed: IndexEntry) -> Result<()> {
+        if self
+            .memory()
+            .handle_index
+            .with_time(id)
+            .is_some_and(|(known, written)| known == indexed && now() <= written + RENEWED_AFTER)
+        {
             return Ok(());
         }
-        match self.write_place((id, kind), indexed.clone()) {
+        match self.write_place(id, kind, indexed.clone()) {
             // Clients have to be able to delete files from a full disk. Only this node can find the file by its id then.
-            Err(Error::DiskFull) => self.handle_index().put(id, indexed, now()),
+            Err(Error::DiskFull) => self.memory().handle_index.put(id, indexed, now()),
             written => written?,
         }
         Ok(())
     }
 
-    fn write_place(&self, (id, kind): (FileId, Kind), indexed: IndexEntry) -> Result<()> {
+    fn write_place(&self, id: FileId, kind: Kind, indexed: IndexEntry) -> Result<()> {
         if kind == Kind::File && !self.is_read_only() {
             self.add_place(Place {
                 id,
@@ -254,7 +255,7 @@ impl Volume {
                 inode: indexed.inode,
                 name: name_hash(&indexed.name),
             });
-            self.handle_index().put(id, indexed, now());
+            self.memory().handle_index.put(id, indexed, now());
             return Ok(());
         }
         let (text, record) = (indexed.encode(), record_of(id));
@@ -273,7 +274,7 @@ impl Volume {
             }
             made => made?,
         }
-        self.handle_index().put(id, indexed, now());
+        self.memory().handle_index.put(id, indexed, now());
         Ok(())
     }
 
@@ -286,7 +287,7 @@ impl Volume {
             let is_old = time_of(identity::facts_at(&folder, &name)?.stx_mtime).elapsed().is_ok_and(|age| age > KEPT_FOR);
             if is_old && self.open_linked(id, root)?.is_none() {
                 unlinkat(&folder, name.on_host(), AtFlags::empty())?;
-                self.handle_index().forget([id]);
+                self.memory().handle_index.forget([id]);
             }
         }
         Ok(())
@@ -296,7 +297,7 @@ impl Volume {
 impl Handle {
     /// Like [`note_place`](Handle::note_place), for a file of this folder that is not open.
     pub fn note_place_of(&self, name: &Name, file: &UnopenedFile) -> Result<()> {
-        self.volume.note_place((file.id, Kind::File), IndexEntry { folder: self.id, inode: file.inode(), name: name.clone() })
+        self.volume.note_place(file.id, Kind::File, IndexEntry { folder: self.id, inode: file.inode(), name: name.clone() })
     }
 
     /// Records the place of this file, so that every node can find it by its id. Its folder has to have a record.
@@ -313,6 +314,6 @@ impl Handle {
             Some(inode) => inode,
             None => identity::facts(&self.file)?.stx_ino,
         };
-        self.volume.note_place((self.id, self.kind), IndexEntry { folder: parent, inode, name })
+        self.volume.note_place(self.id, self.kind, IndexEntry { folder: parent, inode, name })
     }
 }

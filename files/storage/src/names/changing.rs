@@ -17,7 +17,7 @@ pub(crate) struct Changing<'a> {
 impl<'a> Changing<'a> {
     /// Begins a change to a folder whose lock the caller has got.
     pub(crate) fn begin(directory: &'a Directory, held: Exclusive<'a>) -> Changing<'a> {
-        let remembered = directory.volume().name_cache().begin_change(&directory.fd, directory.id);
+        let remembered = directory.volume().memory().name_cache.begin_change(&directory.fd, directory.id);
         Changing { directory, remembered, held, is_noted: false }
     }
 

@@ -6,6 +6,7 @@ use rustix::process::{Gid, getegid, geteuid, getgroups};
 use super::changing::Changing;
 use super::directory::Directory;
 use super::named::Announce;
+use super::walk::NameInFolder;
 use crate::base::attributes::Attributes;
 use crate::base::error::{Error, Result};
 use crate::base::formats::bundle::{BUNDLED_DESCRIPTOR_BYTES_MAX, Bundle};
@@ -122,7 +123,7 @@ impl Volume {
             }
             (Some(StreamPart::Data) | None, _) => {}
         }
-        let Some((mut parent, mut names, name)) = self.parent_of(path, true)? else { return Err(Error::Exists) };
+        let NameInFolder { mut parent, above: mut names, name } = self.parent_of(path, true)?.ok_or(Error::Exists)?;
         if parent.hides(name) {
             return Err(Error::AccessDenied);
         }
@@ -173,7 +174,7 @@ impl Volume {
         announce: Announce<'_>,
     ) -> Result<()> {
         self.check_length(path)?;
-        let (parent, names, name) = self.parent_of(path, false)?.ok_or(Error::Exists)?;
+        let NameInFolder { parent, above: names, name } = self.parent_of(path, false)?.ok_or(Error::Exists)?;
         if parent.hides(name) {
             return Err(Error::AccessDenied);
         }
@@ -230,7 +231,7 @@ impl Volume {
             Bundle { record, maker: new.maker, descriptor: descriptor.clone().filter(fits) }
         });
         let (id, bundle) = self.id_of_new(&opened, bundle)?;
-        let handle = Handle::with_id(self.clone(), opened, (id, kind), place);
+        let handle = Handle::with_id(self.clone(), opened, id, kind, place);
         // The mark precedes the mode, so that every finished entry has it.
         if let Some(maker) = new.maker.filter(|_| bundle.is_none())
             && let Err(error) = handle.set_extra(Extra::Maker, &maker)

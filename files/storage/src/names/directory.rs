@@ -9,18 +9,19 @@ use lease::FileId;
 use rustix::io::Errno;
 
 use super::changing::Changing;
-use crate::base::error::{Error, Result};
+use crate::base::error::{Error, Result, if_found};
 use crate::base::identity::{self, Inode};
 use crate::base::mutation::Mutation;
 use crate::base::name::{Case, Name};
 use crate::base::short_name::{former_short_name, is_made, of_illegal, short_name};
 use crate::base::stat::Kind;
 use crate::base::sys::{self, FileType, Statx};
-use crate::mount::folder::{ATTEMPTS_MAX, find_with, names, open_directory, scan};
+use crate::mount::folder::{ATTEMPTS_MAX, find_with, lists_nothing, names, open_directory, scan};
 use crate::mount::late_errors::LateErrors;
 use crate::mount::open_entry::{OpenEntry, open_entry};
 use crate::mount::{Cache, hidden_folder};
 use crate::volume::Volume;
+use crate::volume::cache::OpenFile;
 use crate::volume::cache::cached_names::{CachedName, OpenFolder};
 use crate::volume::cache::item::Item;
 use crate::volume::cache::name_cache::{ENTRIES_MIN, Presence};
@@ -74,7 +75,8 @@ impl Directory {
 
     /// Reads its security descriptor.
     pub(crate) fn descriptor(&self) -> Result<Vec<u8>> {
-        self.volume.descriptor_with(self, self.id, Kind::Directory, &LateErrors::default(), self.facts.as_deref())
+        let open = OpenFile { fd: self.as_fd(), id: self.id, kind: Kind::Directory, late_errors: &LateErrors::default() };
+        self.volume.descriptor(open, self.facts.as_deref())
     }
 
     pub(crate) fn cached(&self) -> Option<Arc<Item>> {
@@ -117,7 +119,7 @@ impl Directory {
             },
             CachedName::Unknown => {}
         }
-        let look_up = || self.entry_now(name).map(Some).or_else(|error| (error == Error::NotFound).then_some(None).ok_or(error));
+        let look_up = || if_found(self.entry_now(name));
         item.fill(look_up, |facts, entry| facts.names.note(name, entry.as_ref().map(Inode::of)))?.ok_or(Error::NotFound)
     }
 
@@ -167,11 +169,7 @@ impl Directory {
         if !self.volume.mount().is_remote() || self.volume.mount().caches().names == Cache::Daemon {
             return Ok(());
         }
-        match self.entry_now(name) {
-            Ok(_) => Err(Error::Exists),
-            Err(Error::NotFound) => Ok(()),
-            Err(error) => Err(error),
-        }
+        if if_found(self.entry_now(name))?.is_some() { Err(Error::Exists) } else { Ok(()) }
     }
 
     /// The first in order of the names that differ from this in case only.
@@ -182,12 +180,12 @@ impl Directory {
             CachedName::Absent => return Ok(None),
             CachedName::Unknown => {}
         }
-        let mut reading = match self.volume.name_cache().presence(&self.fd, self.id, name) {
+        let mut reading = match self.volume.memory().name_cache.presence(&self.fd, self.id, name) {
             Presence::Absent => return Ok(None),
             Presence::Possible => None,
             // A dated copy is writable, and must not get the node's mark.
             Presence::Unknown if self.volume.is_read_only() => None,
-            Presence::Unknown => self.volume.name_cache().read(&self.fd, self.id),
+            Presence::Unknown => self.volume.memory().name_cache.read(&self.fd, self.id),
         };
         let mut entries = 0;
         let found = Directory::read_entries(item.as_deref(), |note| {
@@ -199,7 +197,7 @@ impl Directory {
                 }
             })
         })?;
-        self.volume.name_cache().was_read(self.id, entries, reading);
+        self.volume.memory().name_cache.was_read(self.id, entries, reading);
         Ok(found)
     }
 
@@ -237,7 +235,7 @@ impl Directory {
         let is_small = |item: &Item| item.facts().names.count().is_some_and(|count| count < ENTRIES_MIN / 2);
         let small = item.as_deref().filter(|item| is_small(item));
         let is_unmarked = small.is_some_and(|item| std::mem::replace(&mut item.facts().names.is_unmarked, true));
-        self.volume.name_cache().added(&self.fd, self.id, name, is_unmarked);
+        self.volume.memory().name_cache.added(&self.fd, self.id, name, is_unmarked);
         self.volume.mount().note_folder_changed(self);
     }
 
@@ -353,12 +351,7 @@ impl Directory {
 
     /// Whether nothing is in it, not even what no client could say.
     pub(crate) fn is_empty(&self) -> Result<bool> {
-        for entry in sys::list(&self.fd)? {
-            if !matches!(entry?.file_name().to_bytes(), b"." | b"..") {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        lists_nothing(sys::list(&self.fd)?)
     }
 
     /// The name of the one entry whose short name this is. None if several names have it, unless those differ only by case.

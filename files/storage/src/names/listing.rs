@@ -2,31 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use lease::FileId;
-
-use super::listing_attributes::{self, Listed};
+use super::listing_attributes::{Entry, Listed};
 use super::window::WindowBuilder;
 use crate::base::error::{Error, Result};
 use crate::base::name::Name;
 use crate::base::pattern::Pattern;
 use crate::base::short_name;
-use crate::base::stat::{Kind, Stat};
+use crate::base::stat::Kind;
 use crate::handle::Handle;
 use crate::volume::cluster::Term;
 
 /// Names that a listing holds at a time. A larger directory is read several times.
 pub const LISTING_NAMES_MAX: usize = 16_384;
-
-/// One entry of a directory.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
-    /// Its name; `.` and `..` come first.
-    pub name: String,
-    /// Which file it is.
-    pub id: FileId,
-    /// What is known of it.
-    pub stat: Stat,
-}
+/// The entries that a listing looks up before their turn.
+const AHEAD: usize = 128;
 
 /// Where a client is in listing a directory (MS-FSA 2.1.5.6.3). One belongs to each open of a directory, and starts anew with each
 /// SMB2_RESTART_SCANS.
@@ -152,7 +141,9 @@ impl Listing {
             return rest.first().map_or(Ok(None), |listed| listed.look_at(directory, self.term, self.shows_specials));
         };
         if !ahead.contains_key(&index) {
-            ahead.extend((index..).zip(listing_attributes::look_at_first(rest, directory, self.term, self.shows_specials)));
+            let first = &rest[..rest.len().min(AHEAD)];
+            let found = directory.volume.side_by_side(first, |listed| listed.look_at(directory, self.term, self.shows_specials));
+            ahead.extend((index..).zip(found));
         }
         ahead.remove(&index).unwrap_or(Ok(None))
     }

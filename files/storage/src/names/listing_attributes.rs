@@ -2,7 +2,8 @@
 
 use std::thread;
 
-use super::listing::Entry;
+use lease::FileId;
+
 use super::special::Special;
 use super::unopened::UnopenedFile;
 use crate::base::attributes::Attributes;
@@ -21,8 +22,17 @@ use crate::volume::cluster::Term;
 /// Threads that look up the entries of one listing, and the entries that are worth a thread.
 const THREADS: usize = 4;
 const ENTRIES_PER_THREAD_MIN: usize = 8;
-/// The entries that a listing looks up before their turn.
-const AHEAD: usize = 128;
+
+/// One entry of a directory.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Entry {
+    /// Its name; `.` and `..` come first.
+    pub name: String,
+    /// Which file it is.
+    pub id: FileId,
+    /// What is known of it.
+    pub stat: Stat,
+}
 
 /// A name that a listing has found.
 #[derive(Debug)]
@@ -57,16 +67,6 @@ impl Volume {
     }
 }
 
-/// Looks up the first of these entries.
-pub(crate) fn look_at_first(
-    listed: &[Listed],
-    folder: &Handle,
-    term: Option<Term>,
-    shows_specials: bool,
-) -> Vec<Result<Option<Entry>>> {
-    folder.volume.side_by_side(&listed[..listed.len().min(AHEAD)], |listed| listed.look_at(folder, term, shows_specials))
-}
-
 impl Listed {
     /// The entry, if it is still there and clients may see it. `term` is that of the folder's promise when the name was found.
     pub(crate) fn look_at(&self, folder: &Handle, term: Option<Term>, shows_specials: bool) -> Result<Option<Entry>> {
@@ -87,7 +87,7 @@ impl Listed {
                 let special = Special::of_entry(&folder.as_directory()?, &[], name, &facts)?;
                 return Ok(special.map(|special| (special.id, Stat { attributes: Attributes::REPARSE_POINT, ..special.stat })));
             }
-            let found = volume.look_past(cache, &folder.file, (folder.id, name), &facts);
+            let found = volume.look_past(cache, &folder.file, folder.id, name, &facts);
             if found == Err(Error::AccessDenied) {
                 folder.log_left_out(name, &facts);
             }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use lease::FileId;
 
 use super::directory::Directory;
-use crate::base::error::{Error, Result};
+use super::walk::Reached;
+use crate::base::error::{Error, Result, if_found};
 use crate::base::identity;
 use crate::base::location::Location;
 use crate::base::name::Name;
@@ -29,11 +30,7 @@ impl Handle {
         if path.is_root() || place.names.is_empty() {
             return Ok(path.is_root() && place.names.is_empty());
         }
-        match self.at(path.names()) {
-            Ok(_) => Ok(true),
-            Err(Error::NotFound) => Ok(false),
-            Err(error) => Err(error),
-        }
+        Ok(if_found(self.at(path.names()))?.is_some())
     }
 
     /// True if this node cannot find the file's name: it was deleted, or renamed through another mount.
@@ -89,13 +86,10 @@ impl Handle {
     /// The folder at the file's present path, or at its last known one, with the descriptors on the
     /// way.
     fn parent_with_descriptors(&self) -> Result<Directory> {
-        match self.locate() {
-            Ok(_) | Err(Error::NotFound) => {}
-            Err(error) => return Err(error),
-        }
+        if_found(self.locate())?;
         let names = self.location().names;
         let above = names.split_last().map(|(_, above)| above).unwrap_or_default();
-        Ok(self.volume.described_directory(above, false)?.0)
+        Ok(self.volume.described_directory(above, false)?.folder)
     }
 
     /// The directory, for reading it.
@@ -132,7 +126,7 @@ impl Handle {
         let place = self.location();
         if let Some((name, above)) = place.names.split_last()
             && self.volume.cached(place.parent, Kind::Directory).is_some()
-            && let Ok((parent, actual)) = self.volume.directory(above)
+            && let Ok(Reached { folder: parent, names: actual }) = self.volume.directory(above)
             && (parent.id, &actual[..]) == (place.parent, above)
             && parent.cached_entry(name).is_some_and(|inode| Some(inode.number) == self.inode)
         {
@@ -170,16 +164,13 @@ impl Handle {
             return Ok(false);
         }
         let is_it = |own: Statx| Ok(own.stx_ino == facts.stx_ino && Some(self.volume.id_of(&self.file, &own)?) == id);
-        match identity::synced_facts(&self.file).and_then(is_it) {
-            Err(Error::NotFound) => Ok(false),
-            is_it => is_it,
-        }
+        Ok(if_found(identity::synced_facts(&self.file).and_then(is_it))? == Some(true))
     }
 
     /// The place of these names, if the file is there.
     fn at(&self, names: &[Name]) -> Result<(Directory, Name)> {
         let (name, above) = names.split_last().ok_or(Error::NotFound)?;
-        let (parent, mut actual) = match self.volume.directory(above) {
+        let Reached { folder: parent, names: mut actual } = match self.volume.directory(above) {
             Err(Error::PathNotFound) => return Err(Error::NotFound),
             other => other?,
         };
@@ -224,9 +215,6 @@ impl Volume {
             return Ok(Some(id));
         }
         let opened = open_entry::open_entry(parent, name, identity::file_type(facts), false);
-        match opened.and_then(|opened| self.id_of(&opened.fd, &opened.facts)) {
-            Err(Error::NotFound) => Ok(None),
-            id => id.map(Some),
-        }
+        if_found(opened.and_then(|opened| self.id_of(&opened.fd, &opened.facts)))
     }
 }

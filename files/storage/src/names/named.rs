@@ -7,6 +7,7 @@ use lease::FileId;
 
 use super::directory::Directory;
 use super::special::Special;
+use super::walk::{NameInFolder, Reached};
 use crate::base::error::{Error, Result};
 use crate::base::name::Name;
 use crate::base::path::SmbPath;
@@ -60,7 +61,12 @@ impl ChangedFolders {
     pub(crate) fn of(folders: &[&Directory]) -> ChangedFolders {
         let mut folders = folders.to_vec();
         folders.dedup_by_key(|folder| folder.id);
-        ChangedFolders(folders.into_iter().map(|folder| (Arc::clone(&folder.fd), folder.volume().sync_queue(folder.id))).collect())
+        ChangedFolders(
+            folders
+                .into_iter()
+                .map(|folder| (Arc::clone(&folder.fd), folder.volume().memory().folder_syncs.queue_of(folder.id)))
+                .collect(),
+        )
     }
 
     /// Returns once the change is on the disk.
@@ -104,10 +110,10 @@ impl Named<'_> {
 }
 
 impl Volume {
-    /// Opens the folder of a link. Also returns the names above it as the host has them. Fails if the path leads into another folder by now.
-    pub(crate) fn folder_of<'a>(&self, link: &'a Link) -> Result<(Directory, Vec<Name>, &'a Name)> {
+    /// Opens the folder of a link. Fails if the path leads into another folder by now.
+    pub(crate) fn folder_of<'a>(&self, link: &'a Link) -> Result<NameInFolder<'a>> {
         let (name, above) = link.path.names().split_last().ok_or(Error::AccessDenied)?;
-        let (folder, above) = self.directory(above)?;
-        if folder.id == link.folder { Ok((folder, above, name)) } else { Err(Error::PathNotFound) }
+        let Reached { folder, names } = self.directory(above)?;
+        if folder.id == link.folder { Ok(NameInFolder { parent: folder, above: names, name }) } else { Err(Error::PathNotFound) }
     }
 }

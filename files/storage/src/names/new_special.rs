@@ -7,6 +7,7 @@ use super::named::{ChangedFolders, Link, Named, Permit, permitted};
 use super::object::Object;
 use super::open::OpenMode;
 use super::special::{Special, SpecialKind, open_special};
+use super::walk::NameInFolder;
 use crate::base::error::{Error, Result};
 use crate::base::formats::unix_rights::UnixChange;
 use crate::base::identity::{self, Inode};
@@ -41,7 +42,7 @@ impl Volume {
     /// `target`. The others get the mode 0600.
     pub fn create_special(&self, path: &SmbPath, kind: SpecialKind, target: &[u8], owners: Option<(u32, u32)>) -> Result<Object> {
         let new = NewSpecial { kind, target: target.to_vec(), owners, mode: None };
-        let (parent, ..) = self.parent_of(path, false)?.ok_or(Error::Exists)?;
+        let NameInFolder { parent, .. } = self.parent_of(path, false)?.ok_or(Error::Exists)?;
         let link = Link { folder: parent.id, path: path.clone() };
         self.create_special_exactly(&link, &new, Case::Exact, &|| true).map(|(made, _)| made)
     }
@@ -55,7 +56,7 @@ impl Volume {
         permit: Permit<'_>,
     ) -> Result<(Object, ChangedFolders)> {
         self.check_length(&link.path)?;
-        let (parent, names, name) = self.parent_of(&link.path, false)?.ok_or(Error::Exists)?;
+        let NameInFolder { parent, above: names, name } = self.parent_of(&link.path, false)?.ok_or(Error::Exists)?;
         if parent.id != link.folder {
             return Err(Error::PathNotFound);
         }
@@ -101,7 +102,7 @@ impl Volume {
     /// # Errors
     /// [`Error::NotEmpty`]; [`Error::NotFound`] if the entry has lost that name.
     pub fn replace_by_special(&self, old: Named<'_>, link: &Link, new: &NewSpecial, permit: Permit<'_>) -> Result<ChangedFolders> {
-        let (parent, _, name) = self.folder_of(link)?;
+        let NameInFolder { parent, name, .. } = self.folder_of(link)?;
         let (lock, unfinished) = (parent.changing()?, Name::file(UNFINISHED)?);
         old.check_at(&parent, name)?;
         if let Named::File(handle) = old {

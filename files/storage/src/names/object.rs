@@ -10,6 +10,7 @@ use super::named::{Link, Named};
 use super::open::OpenMode;
 use super::rename::Relocation;
 use super::special::{Special, SpecialKind, open_special};
+use super::walk::{NameInFolder, Reached};
 use crate::base::error::{Error, Result};
 use crate::base::formats::unix_rights::UnixChange;
 use crate::base::identity;
@@ -69,14 +70,14 @@ impl Volume {
 
     pub(crate) fn open_exact_with(&self, path: &SmbPath, opening: OpenMode) -> Result<Object> {
         match self.parent_of(path, false)? {
-            Some((parent, names, name)) => self.open_in_folder(&parent, &names, name, opening),
+            Some(NameInFolder { parent, above: names, name }) => self.open_in_folder(&parent, &names, name, opening),
             None => Ok(Object::File(Box::new(self.open_file(path, false)?))),
         }
     }
 
     /// The symbolic link that an SMB client means by a path, whose names may differ in case.
     pub fn open_symlink(&self, path: &SmbPath) -> Result<Special> {
-        let (parent, names, name) = self.parent_of(path, true)?.ok_or(Error::AccessDenied)?;
+        let NameInFolder { parent, above: names, name } = self.parent_of(path, true)?.ok_or(Error::AccessDenied)?;
         let (name, _) = parent.find(name)?.ok_or(Error::NotFound)?;
         match self.open_in_folder(&parent, &names, &name, OpenMode::default())? {
             Object::Special(link) if link.kind == SpecialKind::Symlink => Ok(*link),
@@ -127,7 +128,7 @@ impl Volume {
         }
         // The root was counted too.
         let depth = folders.get().saturating_sub(1);
-        let (parent, names) = self.described_directory(&above[..depth], false)?;
+        let Reached { folder: parent, names } = self.described_directory(&above[..depth], false)?;
         let found = parent.taken_by(&path.names()[depth], case)?.filter(|(name, _)| !parent.hides(name));
         let Some((name, facts)) = found else { return Ok(None) };
         Ok(Special::of_entry(&parent, &names, &name, &facts)?.map(|special| (special, above.len() - depth)))
@@ -137,11 +138,11 @@ impl Volume {
     /// through it.
     pub fn hold_special(&self, special: &Special) -> Result<Handle> {
         let link = Named::Special(special).link();
-        let (parent, _, name) = self.folder_of(&link)?;
+        let NameInFolder { parent, name, .. } = self.folder_of(&link)?;
         let opened = open_entry::OpenEntry::new(open_special(&parent, name)?, false)?;
         special.check(&opened.facts)?;
         let place = Location { parent: parent.id, names: special.path.names().to_vec() };
-        Ok(Handle::with_id(self.clone(), opened, (special.id, Kind::File), place))
+        Ok(Handle::with_id(self.clone(), opened, special.id, Kind::File, place))
     }
 
     /// Gives a special file these owners and this mode. A symbolic link has no mode.
@@ -202,7 +203,7 @@ impl Volume {
     /// Returns once the attributes of a special file are on the disk.
     pub fn sync_special(&self, link: &Special) -> Result<()> {
         match self.parent_of(&link.path, false) {
-            Ok(Some((parent, ..))) => mount::sync_entries_of(&parent),
+            Ok(Some(NameInFolder { parent, .. })) => mount::sync_entries_of(&parent),
             // Another client has moved the folder since the change.
             Ok(None) | Err(Error::PathNotFound) => mount::sync_entries_of(self.root_fd()),
             Err(error) => Err(error),
@@ -217,13 +218,13 @@ impl Volume {
 
     fn relocation_of(&self, link: &Special, to: &SmbPath) -> Result<Relocation> {
         self.check_length(to)?;
-        let to = Link { folder: self.parent_of(to, false)?.ok_or(Error::Exists)?.0.id, path: to.clone() };
+        let to = Link { folder: self.parent_of(to, false)?.ok_or(Error::Exists)?.parent.id, path: to.clone() };
         Ok(Relocation { from: Named::Special(link).link(), to, replaces: None, posix: true })
     }
 
     /// Changes a special file under the lock of its folder.
     pub(super) fn with_special(&self, link: &Special, change: impl FnOnce(&Directory, &Name) -> Result<()>) -> Result<()> {
-        let (parent, _, name) = self.parent_of(&link.path, false)?.ok_or(Error::NotFound)?;
+        let NameInFolder { parent, name, .. } = self.parent_of(&link.path, false)?.ok_or(Error::NotFound)?;
         let lock = parent.changing()?;
         link.check_at(&parent, name)?;
         lock.confirm()?;
@@ -265,7 +266,7 @@ impl Handle {
 
     /// The security descriptors of the folders above this one, and its own.
     pub fn with_above(&self) -> Result<Vec<Vec<u8>>> {
-        Ok([&self.above[..], &[self.volume.descriptor(&self.file, self.id, self.kind, &self.late_errors)?]].concat())
+        Ok([&self.above[..], &[self.volume.descriptor(self.as_open_file(), None)?]].concat())
     }
 
     /// Like [`with_above`](Handle::with_above), for a handle that has forgotten the folders above.
@@ -282,7 +283,7 @@ impl Handle {
     pub fn stat_as_on_host(&self) -> Result<(Stat, (u32, u32, u32))> {
         let (stat, facts) = match &self.first_look {
             Some(look) => self.stat_of_look(look, self.mount_cache())?,
-            None => self.volume.stat_and_facts(&self.file, (self.id, self.kind), self.mount_cache(), &self.late_errors)?,
+            None => self.volume.stat_and_facts(self.as_open_file(), self.mount_cache())?,
         };
         let stat = self.volume.stat_by_name(stat, self.location.lock().last_name());
         Ok((stat.as_on_host(&facts), identity::owners_and_mode(&facts)))

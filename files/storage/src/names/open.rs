@@ -8,7 +8,8 @@ use lease::{FileId, FileKey};
 use super::directory::Directory;
 use super::location::unless_replaced;
 use super::object::Object;
-use crate::base::error::{Error, Result};
+use super::walk::NameInFolder;
+use crate::base::error::{Error, Result, if_found};
 use crate::base::identity;
 use crate::base::location::Location;
 use crate::base::name::{Case, Name};
@@ -22,6 +23,7 @@ use crate::mount::Cache;
 use crate::mount::late_errors::LateErrors;
 use crate::mount::open_entry::{self, OpenEntry};
 use crate::volume::Volume;
+use crate::volume::cache::OpenFile;
 
 impl Volume {
     /// What the path leads to. Nothing is held on to: by the time the caller looks at it, it may be another.
@@ -29,9 +31,9 @@ impl Volume {
     /// # Errors
     /// [`Error::PathNotFound`] if a directory on the way is not there; [`Error::AccessDenied`] for a symbolic link, a pipe and the like.
     pub fn lookup(&self, path: &SmbPath) -> Result<Lookup> {
-        let Some((parent, _, name)) = self.parent_of(path, true)? else {
+        let Some(NameInFolder { parent, name, .. }) = self.parent_of(path, true)? else {
             let root = self.root()?;
-            let found = self.examine((&root, &identity::facts(&root)?), root.id, None, self.mount().caches().data)?;
+            let found = self.examine(&root, &identity::facts(&root)?, root.id, None, self.mount().caches().data)?;
             return Ok(Lookup { parent: root.id, folders: Vec::new(), found: self.with_stream(found, path)? });
         };
         let found = match parent.find(name)? {
@@ -60,7 +62,7 @@ impl Volume {
 
     /// What is known of an entry of a directory; none if it has gone meanwhile.
     pub(crate) fn look_at(&self, parent: impl AsFd, id: FileId, name: &Name, facts: &Statx) -> Result<Option<Found>> {
-        self.look_past(self.mount().caches().data, parent, (id, name), facts)
+        self.look_past(self.mount().caches().data, parent, id, name, facts)
     }
 
     /// Looks at an entry past the mount's caches, down to this one.
@@ -68,7 +70,8 @@ impl Volume {
         &self,
         cache: Cache,
         parent: impl AsFd,
-        (id, name): (FileId, &Name),
+        id: FileId,
+        name: &Name,
         facts: &Statx,
     ) -> Result<Option<Found>> {
         if let Some(target) = self.follow(&parent, name, facts)? {
@@ -76,17 +79,14 @@ impl Volume {
         }
         let write = cache == Cache::Daemon && self.mount().refreshes_by_writing();
         let opened = open_entry::open_entry(parent, name, identity::file_type(facts), write);
-        match opened.and_then(|opened| self.examine((&opened.fd, &opened.facts), id, Some(name.clone()), cache)) {
-            Ok(found) => Ok(Some(found)),
-            Err(Error::NotFound) => Ok(None),
-            Err(error) => Err(error),
-        }
+        if_found(opened.and_then(|opened| self.examine(&opened.fd, &opened.facts, id, Some(name.clone()), cache)))
     }
 
-    fn examine(&self, (file, facts): (&impl AsFd, &Statx), parent: FileId, name: Option<Name>, cache: Cache) -> Result<Found> {
+    fn examine(&self, file: &impl AsFd, facts: &Statx, parent: FileId, name: Option<Name>, cache: Cache) -> Result<Found> {
         // The id comes first, since storing it changes the file's change time.
         let (kind, id) = (kind_of(facts)?, self.id_of(file, facts)?);
-        let stat = self.stat_by_name(self.stat_of(file, (id, kind), cache, &LateErrors::default())?, name.as_ref());
+        let (stat, _) = self.stat_and_facts(OpenFile { fd: file.as_fd(), id, kind, late_errors: &LateErrors::default() }, cache)?;
+        let stat = self.stat_by_name(stat, name.as_ref());
         Ok(Found { id, parent, name, stream: None, stat })
     }
 
@@ -143,7 +143,7 @@ impl Volume {
     }
 
     fn open_file_with(&self, path: &SmbPath, follow: bool, opening: OpenMode) -> Result<Handle> {
-        let Some((parent, names, name)) = self.parent_of(path, follow)? else {
+        let Some(NameInFolder { parent, above: names, name }) = self.parent_of(path, follow)? else {
             let root = self.root()?;
             let place = Location { parent: root.id, names: Vec::new() };
             return Ok(Handle { above: self.above_root(), ..Handle::of_folder(self.clone(), root, place) });

@@ -10,7 +10,8 @@ use super::directory::Directory;
 use super::location::until_not_moved;
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
 use super::special::Special;
-use crate::base::error::{Error, Result};
+use super::walk::NameInFolder;
+use crate::base::error::{Error, Result, if_found};
 use crate::base::identity;
 use crate::base::name::Name;
 use crate::base::stat::{Kind, Stat};
@@ -60,10 +61,7 @@ impl Handle {
         }
         until_not_moved(|| {
             let (parent, name) = self.locate_as_cached()?;
-            match self.volume.remove_in(&parent, &name, Named::File(self), permit) {
-                Err(Error::NotFound) => Ok(None),
-                removed => removed.map(Some),
-            }
+            if_found(self.volume.remove_in(&parent, &name, Named::File(self), permit))
         })
     }
 
@@ -87,7 +85,7 @@ impl Volume {
     /// # Errors
     /// [`Error::NotFound`] or [`Error::PathNotFound`] if it does not; [`Error::NotEmpty`].
     pub fn remove_exactly(&self, entry: Named<'_>, link: &Link, permit: Permit<'_>) -> Result<ChangedFolders> {
-        let (parent, _, name) = self.folder_of(link)?;
+        let NameInFolder { parent, name, .. } = self.folder_of(link)?;
         self.remove_in(&parent, name, entry, permit)
     }
 

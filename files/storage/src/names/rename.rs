@@ -14,9 +14,9 @@ use super::location::until_not_moved;
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
 use super::remove::Unlinked;
 use super::special::Special;
-use crate::base::error::{Error, Result};
+use super::walk::NameInFolder;
+use crate::base::error::{Error, Result, if_found};
 use crate::base::identity::{self, Inode};
-use crate::base::location::Location;
 use crate::base::name::Name;
 use crate::base::path::SmbPath;
 use crate::base::stat::{Kind, kind_of};
@@ -38,13 +38,6 @@ pub struct Relocation {
     pub replaces: Option<FileId>,
     /// A folder may replace an empty one, and a file a special file, and names may differ only by case, as in POSIX.
     pub posix: bool,
-}
-
-/// Where a file is to be, and what is there.
-struct Target<'a> {
-    parent: Directory,
-    above: Vec<Name>,
-    name: &'a Name,
 }
 
 /// What has the name that a file is to get.
@@ -99,11 +92,9 @@ impl Handle {
     ) -> Result<()> {
         until_not_moved(|| {
             let (_, above) = path.names().split_last().ok_or(Error::AccessDenied)?;
-            let to = Link { folder: self.volume.directory(above)?.0.id, path: path.clone() };
-            match change(&Relocation { from: self.present_link()?, to, replaces, posix: false }) {
-                Err(Error::NotFound) => Ok(None),
-                changed => changed.map(|_| Some(())),
-            }
+            let to = Link { folder: self.volume.directory(above)?.folder.id, path: path.clone() };
+            let planned = Relocation { from: self.present_link()?, to, replaces, posix: false };
+            if_found(change(&planned).map(drop))
         })
     }
 
@@ -125,7 +116,7 @@ impl Volume {
     /// # Errors
     /// [`Error::NotFound`], [`Error::PathNotFound`] or [`Error::Exists`] if they do not; and as [`Handle::rename`].
     pub fn rename_exactly(&self, entry: Named<'_>, planned: &Relocation, permit: Permit<'_>) -> Result<ChangedFolders> {
-        let ((source, old), target) = self.both_ends(planned)?;
+        let (NameInFolder { parent: source, name: old, .. }, target) = self.both_ends(planned)?;
         let lock = lock_both(&source, &target.parent)?;
         let inode = Inode::of(&entry.check_at(&source, old)?);
         let occupant = self.occupant(entry, &target, Some((&source, old)), planned)?;
@@ -153,7 +144,7 @@ impl Volume {
             handle.new_name.store(true, Ordering::Relaxed);
             handle.moved_to(target.location());
         }
-        self.note_move((entry.id(), entry.kind()), inode.number, &target.location());
+        self.note_move(entry.id(), entry.kind(), inode.number, &target.location());
         // Any other rename may have changed a third name.
         if changes_only_both_names {
             lock.finish();
@@ -161,7 +152,7 @@ impl Volume {
         Ok(ChangedFolders::of(&[&target.parent, &source]))
     }
 
-    fn rename_locked(&self, source: &Directory, old: &Name, target: &Target<'_>, occupant: Occupant) -> Result<()> {
+    fn rename_locked(&self, source: &Directory, old: &Name, target: &NameInFolder<'_>, occupant: Occupant) -> Result<()> {
         match occupant {
             Occupant::None => rename_to_free(self.mount(), source, old, target),
             Occupant::OtherCase => change_case(target, old),
@@ -181,7 +172,7 @@ impl Volume {
 
     /// Gives an entry one more name, as [`rename_exactly`](Volume::rename_exactly) renames it.
     pub fn link_exactly(&self, entry: Named<'_>, planned: &Relocation, permit: Permit<'_>) -> Result<ChangedFolders> {
-        let ((source, old), target) = self.both_ends(planned)?;
+        let (NameInFolder { parent: source, name: old, .. }, target) = self.both_ends(planned)?;
         let lock = lock_both(&source, &target.parent)?;
         let inode = Inode::of(&entry.check_at(&source, old)?);
         let occupant = self.occupant(entry, &target, None, planned)?;
@@ -214,28 +205,27 @@ impl Volume {
     }
 
     /// The folder and the name that an entry has, and those that it is to get.
-    fn both_ends<'a>(&self, Relocation { from, to, .. }: &'a Relocation) -> Result<((Directory, &'a Name), Target<'a>)> {
+    fn both_ends<'a>(&self, Relocation { from, to, .. }: &'a Relocation) -> Result<(NameInFolder<'a>, NameInFolder<'a>)> {
         if to.path.stream().is_some() {
             return Err(Error::InvalidName);
         }
-        let (parent, above, name) = self.folder_of(to)?;
-        if parent.hides(name) {
+        let target = self.folder_of(to)?;
+        if target.parent.hides(target.name) {
             return Err(Error::AccessDenied);
         }
-        let (source, _, old) =
-            self.folder_of(from).map_err(|error| if error == Error::PathNotFound { Error::NotFound } else { error })?;
-        Ok(((source, old), Target { parent, above, name }))
+        let source = self.folder_of(from).map_err(|error| if error == Error::PathNotFound { Error::NotFound } else { error })?;
+        Ok((source, target))
     }
 
     /// The entry that has the new name. `source` is the name that is given up for it, if one is.
     fn occupant(
         &self,
         entry: Named<'_>,
-        target: &Target<'_>,
+        target: &NameInFolder<'_>,
         source: Option<(&Directory, &Name)>,
         planned: &Relocation,
     ) -> Result<Occupant> {
-        let Some((name, facts)) = target.find(planned)? else { return Ok(Occupant::None) };
+        let Some((name, facts)) = target.occupant(planned)? else { return Ok(Occupant::None) };
         let special = if planned.posix { Special::of_entry(&target.parent, &[], &name, &facts)? } else { None };
         let id = special.as_ref().map_or_else(|| self.id_at(&target.parent, &name, &facts), |special| Ok(Some(special.id)))?;
         if id == Some(entry.id()) {
@@ -263,11 +253,11 @@ impl Volume {
     }
 }
 
-impl Target<'_> {
+impl NameInFolder<'_> {
     /// Returns the entry that has the target name. If the name is free, this drops the mount's cached
     /// entry for it.
-    fn find(&self, planned: &Relocation) -> Result<Option<(Name, Statx)>> {
-        let Target { parent, name, .. } = self;
+    fn occupant(&self, planned: &Relocation) -> Result<Option<(Name, Statx)>> {
+        let NameInFolder { parent, name, .. } = self;
         if planned.posix || planned.replaces.is_some() {
             // A program on the host may have put another file there, which the rename would destroy.
             match parent.entry_now(name) {
@@ -283,12 +273,6 @@ impl Target<'_> {
             parent.check_still_free(name)?;
         }
         Ok(found)
-    }
-
-    fn location(&self) -> Location {
-        let mut names = self.above.clone();
-        names.push(self.name.clone());
-        Location { parent: self.parent.id, names }
     }
 }
 
@@ -318,7 +302,7 @@ fn lock_both<'a>(one: &'a Directory, other: &'a Directory) -> Result<BothLocks<'
     })
 }
 
-fn rename_to_free(mount: &Mount, source: &impl AsFd, old: &Name, target: &Target<'_>) -> Result<()> {
+fn rename_to_free(mount: &Mount, source: &impl AsFd, old: &Name, target: &NameInFolder<'_>) -> Result<()> {
     let (old, new) = (old.on_host(), target.name.on_host());
     let tried = (!mount.lacks_noreplace()).then(|| renameat_with(source, old, &target.parent, new, RenameFlags::NOREPLACE));
     let done = match tried.unwrap_or(Err(Errno::NOSYS)) {
@@ -336,7 +320,7 @@ fn rename_to_free(mount: &Mount, source: &impl AsFd, old: &Name, target: &Target
 }
 
 /// The name of what was replaced is there; the client may have written it in another case.
-fn change_case(target: &Target<'_>, actual: &Name) -> Result<()> {
+fn change_case(target: &NameInFolder<'_>, actual: &Name) -> Result<()> {
     if actual.as_str() == target.name.as_str() {
         return Ok(());
     }

@@ -47,10 +47,12 @@ impl Volume {
             }
             if index + 1 < count {
                 // The second way follows a symbolic link.
-                here = match here.enter(&names[index]).map(|(next, _)| next).or_else(|_| Ok(self.directory(&names[..=index])?.0)) {
-                    Err(Error::PathNotFound) => break,
-                    next => next?,
-                };
+                here =
+                    match here.enter(&names[index]).map(|(next, _)| next).or_else(|_| Ok(self.directory(&names[..=index])?.folder))
+                    {
+                        Err(Error::PathNotFound) => break,
+                        next => next?,
+                    };
             }
         }
         Ok(path.with_names(names))

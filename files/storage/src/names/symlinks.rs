@@ -12,7 +12,8 @@ use std::path::PathBuf;
 
 use lease::FileId;
 
-use crate::base::error::{Error, Result};
+use super::walk::NameInFolder;
+use crate::base::error::{Error, Result, if_found};
 use crate::base::identity;
 use crate::base::name::Name;
 use crate::base::path::SmbPath;
@@ -52,7 +53,7 @@ impl Volume {
         really: bool,
         allows: impl FnOnce(&[Vec<u8>], u32) -> bool,
     ) -> Result<FileId> {
-        let (parent, _, name) = self.parent_of(path, true)?.ok_or(Error::AccessDenied)?;
+        let NameInFolder { parent, name, .. } = self.parent_of(path, true)?.ok_or(Error::AccessDenied)?;
         let lock = really.then(|| parent.changing()).transpose()?;
         let (name, facts) = parent.find(name)?.ok_or(Error::NotFound)?;
         let kind = if link { FileType::Symlink } else { FileType::RegularFile };
@@ -93,10 +94,8 @@ impl Volume {
 impl Handle {
     /// True if this folder's entry of exactly this name is a symbolic link.
     pub fn has_symlink(&self, name: &Name) -> Result<bool> {
-        match identity::facts_at(&self.file, name) {
-            Err(Error::NotFound) => Ok(false),
-            facts => Ok(identity::file_type(&facts?) == FileType::Symlink),
-        }
+        let facts = if_found(identity::facts_at(&self.file, name))?;
+        Ok(facts.is_some_and(|facts| identity::file_type(&facts) == FileType::Symlink))
     }
 
     /// True if the client has named a symbolic link to the file. A client that deletes or renames a link does not mean its target.

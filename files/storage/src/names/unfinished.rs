@@ -6,7 +6,7 @@ use std::os::fd::AsFd;
 
 use super::directory::Directory;
 use super::named::{Named, Permit};
-use crate::base::error::{Error, Result};
+use crate::base::error::{Error, Result, if_found};
 use crate::base::formats::unix_rights::looks_unfinished;
 use crate::base::identity;
 use crate::base::name::Case;
@@ -15,6 +15,7 @@ use crate::base::stat::Kind;
 use crate::base::sys::{Statx, list_owned};
 use crate::base::threads::Threads;
 use crate::handle::Handle;
+use crate::mount::folder::lists_nothing;
 use crate::volume::Volume;
 
 /// The state of a file that [looked unfinished](Handle::looked_unfinished).
@@ -33,12 +34,7 @@ pub enum CreationState {
 fn has_no_entries(folder: impl AsFd) -> Result<bool> {
     let mut entries = list_owned(folder.as_fd().try_clone_to_owned()?)?;
     entries.rewind();
-    for entry in entries {
-        if !matches!(entry?.file_name().to_bytes(), b"." | b"..") {
-            return Ok(false);
-        }
-    }
-    Ok(true)
+    lists_nothing(entries)
 }
 
 impl Directory {
@@ -60,7 +56,7 @@ impl Handle {
         let link = Named::File(self).link();
         let folder = match self.volume.folder_of(&link) {
             Err(Error::PathNotFound) => return Ok(CreationState::Ended),
-            found => found?.0,
+            found => found?.parent,
         };
         let lock = folder.changing()?;
         let is_unfinished = self.looks_unfinished_now()?;
@@ -87,17 +83,15 @@ impl Handle {
     }
 
     fn looks_unfinished_now(&self) -> Result<bool> {
-        match identity::synced_facts(&self.file) {
-            Err(Error::NotFound) => Ok(false),
-            facts => Ok(looks_unfinished(&facts?) && (self.kind == Kind::File || has_no_entries(&self.file)?)),
-        }
+        let Some(facts) = if_found(identity::synced_facts(&self.file))? else { return Ok(false) };
+        Ok(looks_unfinished(&facts) && (self.kind == Kind::File || has_no_entries(&self.file)?))
     }
 }
 
 impl Volume {
     /// Opens the entries of a folder that look unfinished. It reads the attributes of every entry.
     pub fn unfinished_in(&self, folder: &SmbPath) -> Result<Vec<Handle>> {
-        let (directory, _) = self.directory(folder.names())?;
+        let directory = self.directory(folder.names())?.folder;
         let mut files = Vec::new();
         for name in directory.names()? {
             Threads::refuse_superseded_job()?;

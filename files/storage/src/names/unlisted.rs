@@ -14,7 +14,7 @@ const LOGGED_MAX: usize = 1000;
 impl Handle {
     /// Logs once that a listing of this folder leaves an entry out.
     pub(crate) fn log_left_out(&self, name: &Name, facts: &Statx) {
-        let mut logged = self.volume.unlisted().lock();
+        let mut logged = self.volume.memory().unlisted.lock();
         if logged.len() < LOGGED_MAX && logged.insert((self.id, name.clone())) {
             let (volume, folder) = (self.volume.id(), self.path().to_string());
             tracing::warn!(%volume, ?folder, entry = ?name.on_host(), "clients do not see an entry: {}", self.why_left_out(facts));

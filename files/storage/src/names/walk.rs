@@ -4,6 +4,7 @@ use std::cell::Cell;
 
 use super::directory::Directory;
 use crate::base::error::{Error, Result};
+use crate::base::location::Location;
 use crate::base::name::Name;
 use crate::base::path::SmbPath;
 use crate::base::stat::Kind;
@@ -17,16 +18,39 @@ const SYMLINKS_PER_PATH_MAX: usize = 40;
 /// them all in memory.
 const DESCRIPTOR_BYTES_PER_PATH_MAX: usize = 2 << 20;
 
+/// The folder at the end of a path.
+pub(crate) struct Reached {
+    pub(crate) folder: Directory,
+    /// The names from the root to the folder, as the host has them.
+    pub(crate) names: Vec<Name>,
+}
+
+/// A name that a client has asked for, with the open folder in which it is or is to be.
+pub(crate) struct NameInFolder<'a> {
+    pub(crate) parent: Directory,
+    /// The names from the root to that folder, as the host has them.
+    pub(crate) above: Vec<Name>,
+    pub(crate) name: &'a Name,
+}
+
+impl NameInFolder<'_> {
+    pub(crate) fn location(&self) -> Location {
+        let mut names = self.above.clone();
+        names.push(self.name.clone());
+        Location { parent: self.parent.id, names }
+    }
+}
+
 impl Volume {
     /// The root. Unless it is cached it is opened anew, so that a `flock` on it is the caller's own.
     pub(crate) fn root(&self) -> Result<Directory> {
-        let id = *self.root_id().lock();
+        let id = *self.memory().root_id.lock();
         let item = id.and_then(|id| self.cached(id, Kind::Directory));
         if let Some(root) = item.as_ref().and_then(|item| item.facts().names.itself.clone()) {
             return Ok(Directory::known(root.fd, root.id, root.inode, true, self));
         }
         let root = Directory::new(open_directory(self.root_fd(), ".")?, true, self)?;
-        *self.root_id().lock() = Some(root.id);
+        *self.memory().root_id.lock() = Some(root.id);
         if id == Some(root.id)
             && let Some(item) = item
             && let Some(kept) = OpenFolder::new(&root.fd, root.id, root.inode, None)
@@ -36,13 +60,13 @@ impl Volume {
         Ok(root)
     }
 
-    /// The directory at the end of these names, and the names as the host has them.
-    pub(crate) fn directory(&self, names: &[Name]) -> Result<(Directory, Vec<Name>)> {
+    /// The directory at the end of these names.
+    pub(crate) fn directory(&self, names: &[Name]) -> Result<Reached> {
         self.walk(names, true, |_| Ok(()))
     }
 
     /// Opens the directory at the end of these names, and reads the security descriptors on the way.
-    pub(crate) fn described_directory(&self, names: &[Name], follow: bool) -> Result<(Directory, Vec<Name>)> {
+    pub(crate) fn described_directory(&self, names: &[Name], follow: bool) -> Result<Reached> {
         let bytes = Cell::new(0);
         self.walk(names, follow, |here| {
             let descriptor = here.descriptor()?;
@@ -56,12 +80,7 @@ impl Volume {
     }
 
     /// Goes down from the root, and shows each directory on the way. With `follow` it heeds the share's setting for symbolic links.
-    pub(crate) fn walk(
-        &self,
-        names: &[Name],
-        follow: bool,
-        show: impl Fn(&mut Directory) -> Result<()> + Copy,
-    ) -> Result<(Directory, Vec<Name>)> {
+    pub(crate) fn walk(&self, names: &[Name], follow: bool, show: impl Fn(&mut Directory) -> Result<()> + Copy) -> Result<Reached> {
         self.graveyard().tidy();
         let mut here = self.root()?;
         let mut actual = Vec::with_capacity(names.len());
@@ -78,7 +97,8 @@ impl Volume {
                         Err(Error::AccessDenied) => None,
                         target => target?,
                     };
-                    (here, actual) = self.walk(&target.ok_or(Error::PathNotFound)?.location().names, false, show)?;
+                    Reached { folder: here, names: actual } =
+                        self.walk(&target.ok_or(Error::PathNotFound)?.location().names, false, show)?;
                 }
                 entered => {
                     let (mut next, name) = entered?;
@@ -90,14 +110,14 @@ impl Volume {
                 }
             }
         }
-        Ok((here, actual))
+        Ok(Reached { folder: here, names: actual })
     }
 
-    /// The directory that a file is in or is to be in, with the security descriptors on the way; the names to it as the host has them, and the name
-    /// asked for. None for the root.
-    pub(crate) fn parent_of<'a>(&self, path: &'a SmbPath, follow: bool) -> Result<Option<(Directory, Vec<Name>, &'a Name)>> {
+    /// The folder that a file is in or is to be in, with the security descriptors on the way. None
+    /// for the root.
+    pub(crate) fn parent_of<'a>(&self, path: &'a SmbPath, follow: bool) -> Result<Option<NameInFolder<'a>>> {
         let Some((name, above)) = path.names().split_last() else { return Ok(None) };
-        let (parent, actual) = self.described_directory(above, follow)?;
-        Ok(Some((parent, actual, name)))
+        let Reached { folder, names } = self.described_directory(above, follow)?;
+        Ok(Some(NameInFolder { parent: folder, above: names, name }))
     }
 }

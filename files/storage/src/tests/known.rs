@@ -19,8 +19,8 @@ fn large(share: &Share) {
 }
 
 fn presence(volume: &Volume, name: &str) -> Presence {
-    let (directory, _) = volume.directory(&[Name::file("d").expect("a name")]).expect("the directory");
-    volume.name_cache().presence(&directory.fd, directory.id, &Name::file(name).expect("a name"))
+    let directory = volume.directory(&[Name::file("d").expect("a name")]).expect("the directory").folder;
+    volume.memory().name_cache.presence(&directory.fd, directory.id, &Name::file(name).expect("a name"))
 }
 
 #[test]

@@ -10,7 +10,7 @@ pub(crate) mod name_cache;
 pub(crate) mod read_ahead;
 mod settled_pages;
 
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -28,6 +28,16 @@ use crate::base::stat::{Kind, Stat, kind_of};
 use crate::base::sys::Statx;
 use crate::mount::late_errors::LateErrors;
 use crate::mount::{Cache, Caches};
+
+/// An open file or folder, as far as the cache has to know it.
+#[derive(Clone, Copy)]
+pub(crate) struct OpenFile<'a> {
+    pub(crate) fd: BorrowedFd<'a>,
+    pub(crate) id: FileId,
+    pub(crate) kind: Kind,
+    /// A refresh may sync the descriptor, and keeps the error of that here.
+    pub(crate) late_errors: &'a LateErrors,
+}
 
 impl Volume {
     /// The subject of the promise for this file or folder. None if the node does not cache on this mount.
@@ -132,29 +142,13 @@ impl Volume {
         Ok(facts)
     }
 
-    /// The sizes, times and attributes of an open file or folder.
-    pub(crate) fn stat_of(
-        &self,
-        file: impl AsFd,
-        (id, kind): (FileId, Kind),
-        cache: Cache,
-        late_errors: &LateErrors,
-    ) -> Result<Stat> {
-        self.stat_and_facts(file, (id, kind), cache, late_errors).map(|(stat, _)| stat)
-    }
-
     /// The sizes, times and attributes of an open file or folder, and the host's `statx` that they come from.
-    pub(crate) fn stat_and_facts(
-        &self,
-        file: impl AsFd,
-        (id, kind): (FileId, Kind),
-        cache: Cache,
-        late_errors: &LateErrors,
-    ) -> Result<(Stat, Statx)> {
+    pub(crate) fn stat_and_facts(&self, open: OpenFile<'_>, cache: Cache) -> Result<(Stat, Statx)> {
+        let OpenFile { fd: file, id, kind, late_errors } = open;
         let item = self.cached(id, kind);
-        let facts = self.refresh(&file, item.as_deref(), cache, late_errors)?;
+        let facts = self.refresh(file, item.as_deref(), cache, late_errors)?;
         self.note_inode(id, item.as_deref(), &facts);
-        let record = self.record(&file, id, item.as_deref())?.unwrap_or_else(|| self.default_record(kind, &facts));
+        let record = self.record(file, id, item.as_deref())?.unwrap_or_else(|| self.default_record(kind, &facts));
         Ok((self.mount().stat(file, kind, &facts, Some(&record)), facts))
     }
 
@@ -169,32 +163,22 @@ impl Volume {
         )
     }
 
-    /// The security descriptor that is kept with an open file or folder, or its encoded [`UnixRights`](crate::base::formats::unix_rights::UnixRights).
-    pub(crate) fn descriptor(&self, file: impl AsFd, id: FileId, kind: Kind, late_errors: &LateErrors) -> Result<Vec<u8>> {
-        self.descriptor_with(file, id, kind, late_errors, None)
-    }
-
-    /// Like [`descriptor`](Volume::descriptor). A caller that has just read `facts` saves a call.
-    pub(crate) fn descriptor_with(
-        &self,
-        file: impl AsFd,
-        id: FileId,
-        kind: Kind,
-        late_errors: &LateErrors,
-        facts: Option<&Statx>,
-    ) -> Result<Vec<u8>> {
+    /// The security descriptor that is kept with an open file or folder, or its encoded
+    /// [`UnixRights`](crate::UnixRights). A caller that has just read `facts` saves a call.
+    pub(crate) fn descriptor(&self, open: OpenFile<'_>, facts: Option<&Statx>) -> Result<Vec<u8>> {
+        let OpenFile { fd: file, id, kind, late_errors } = open;
         let item = self.cached(id, kind);
         let read = || {
             if let Some(item) = &item {
-                self.sync_once(&file, item)?;
+                self.sync_once(file, item)?;
             }
             if !self.is_unix() {
                 // The caller's facts can be older than the promise that keeps a cached item valid.
                 // So the node reads them again for the cache.
-                return self.windows_descriptor(&file, id, facts.filter(|_| item.is_none()));
+                return self.windows_descriptor(file, id, facts.filter(|_| item.is_none()));
             }
-            self.refresh_rights(&file, kind, item.as_deref(), late_errors)?;
-            Ok(self.unix_rights(&file, id, item.is_some())?.encode())
+            self.refresh_rights(file, kind, item.as_deref(), late_errors)?;
+            Ok(self.unix_rights(file, id, item.is_some())?.encode())
         };
         let Some(item) = &item else { return read() };
         if let Some((descriptor, _)) = &item.facts().descriptor {

@@ -4,16 +4,15 @@
 //! `.tenure/charges/FOLDER/STREAM` is an empty file with a hole, one byte long for each KiB of the
 //! stream. CephFS sums those sizes up by itself.
 
-use std::fs::File;
 use std::os::fd::AsFd;
 
 use lease::FileId;
 use rustix::io::Errno;
 
 use super::Volume;
-use crate::base::error::{Error, Result};
-use crate::base::sys::{self, AtFlags, FileType, Mode, OFlags, openat, statat, unlinkat};
-use crate::mount::folder::open_directory;
+use crate::base::error::{Error, Result, if_found};
+use crate::base::sys::{self, AtFlags, FileType, OFlags, statat, unlinkat};
+use crate::mount::folder::{open_if_there, open_private};
 use crate::mount::{self, xattr};
 
 pub(crate) const CHARGES: &str = "charges";
@@ -28,10 +27,6 @@ pub(crate) const FREE_STREAM_BYTES: u64 = 4096;
 /// Up to this number of charges the node adds them up itself, because the sum of CephFS is seconds old.
 const SUMMED_MAX: usize = 64;
 pub(crate) const CEPH_USED: &str = "ceph.dir.rbytes";
-
-pub(crate) fn open_charge(folder: impl AsFd, path: &str, more: OFlags) -> Result<File> {
-    Ok(openat(folder, path, OFlags::WRONLY | OFlags::NOFOLLOW | OFlags::CLOEXEC | more, Mode::RUSR | Mode::WUSR)?.into())
-}
 
 pub(crate) fn number(folder: impl AsFd, attribute: &str) -> Result<Option<u64>> {
     Ok(xattr::get(folder, attribute)?.and_then(|value| String::from_utf8_lossy(&value).trim_end_matches('\0').trim().parse().ok()))
@@ -48,10 +43,7 @@ impl Volume {
         if self.is_bare() {
             return Ok(None);
         }
-        match open_directory(self.hidden(), format!("{CHARGES}/{path}")) {
-            Err(Errno::NOENT) => Ok(None),
-            opened => Ok(Some(opened?)),
-        }
+        open_if_there(self.hidden(), format!("{CHARGES}/{path}"))
     }
 
     /// The bytes of all streams that are charged to a folder.
@@ -81,10 +73,10 @@ impl Volume {
             let lowered = if bytes <= FREE_STREAM_BYTES {
                 unlinkat(&charges, path, AtFlags::empty()).map_err(Error::from)
             } else {
-                open_charge(&charges, path, OFlags::empty())
+                open_private(&charges, path, OFlags::WRONLY)
                     .and_then(|charge| Ok(sys::set_len(&charge, bytes.div_ceil(UNIT_BYTES))?))
             };
-            lowered.or_else(|error| if error == Error::NotFound { Ok(()) } else { Err(error) })?;
+            if_found(lowered)?;
         }
         Ok(())
     }

@@ -56,7 +56,7 @@ impl Volume {
         if cluster.is_some() {
             Threads::refuse_superseded_job()?;
         }
-        let turn = self.in_process_locks().wait(key.file, if cluster.is_some() { REMOTE_WAIT_MAX } else { WAIT_MAX });
+        let turn = self.memory().in_process_locks.wait(key.file, if cluster.is_some() { REMOTE_WAIT_MAX } else { WAIT_MAX });
         let frequent = !matches!(guarded, Guarded::Streams);
         let table = cluster.map(|cluster| cluster.lock(key, frequent)).transpose()?;
         Ok(Exclusive { host: cluster.is_none().then(|| exclusive(file)), table, turn })

@@ -1,7 +1,6 @@
 //! What a file has besides its name and its data: its id, times, attributes and permissions. These
 //! functions take a descriptor, so a lookup or a listing needs no handle.
 
-mod current_rights;
 pub(crate) mod generation;
 mod host_owned;
 pub(crate) mod ids;

@@ -9,11 +9,11 @@ use rustix::io::Errno;
 use super::Volume;
 use super::locks::Guarded;
 use super::metadata::large_attributes::{self, holds_attributes};
-use crate::base::error::{Error, Result};
+use crate::base::error::{Error, Result, if_found};
 use crate::base::name::Name;
 use crate::base::stat::{Found, Kind, Stat};
 use crate::base::sys::{self, AtFlags, FileType, Gid, Statx, Uid, renameat, unlinkat};
-use crate::mount::folder::{find_with, names, open_directory, path_of, scan, sync_folder};
+use crate::mount::folder::{find_with, names, open_if_there, path_of, scan, sync_folder};
 use crate::mount::open_entry::{self, OpenEntry};
 use crate::mount::{self, Cache, Mount, entries, hidden_folder};
 
@@ -98,11 +98,7 @@ impl Volume {
         if self.mount().caches().names != Cache::Coherent {
             entries::look_up_again(self.streams(), &Name::file(&name)?);
         }
-        match open_directory(self.streams(), name) {
-            Ok(directory) => Ok(Some(directory)),
-            Err(Errno::NOENT) => Ok(None),
-            Err(errno) => Err(errno.into()),
-        }
+        open_if_there(self.streams(), name)
     }
 
     /// False if the file has never had a stream.
@@ -112,10 +108,7 @@ impl Volume {
         let all: Vec<Name> = stream_names(&directory)?.collect::<Result<_>>()?;
         for name in all {
             lock.confirm()?;
-            match self.remove_stream(&directory, &name, || unlinkat(&directory, name.on_host(), AtFlags::empty())) {
-                Ok(()) | Err(Error::NotFound) => {}
-                Err(error) => return Err(error),
-            }
+            if_found(self.remove_stream(&directory, &name, || unlinkat(&directory, name.on_host(), AtFlags::empty())))?;
         }
         Ok(true)
     }
@@ -138,10 +131,8 @@ impl Volume {
 
     pub(crate) fn remove_draft(&self, file: FileId) -> Result<()> {
         let name = Name::stream(&draft_name(file))?;
-        match self.remove_stream(self.streams(), &name, || unlinkat(self.streams(), name.on_host(), AtFlags::empty())) {
-            Err(Error::NotFound) => Ok(()),
-            removed => removed,
-        }
+        let unlink = || unlinkat(self.streams(), name.on_host(), AtFlags::empty());
+        if_found(self.remove_stream(self.streams(), &name, unlink)).map(drop)
     }
 }
 

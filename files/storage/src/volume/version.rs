@@ -8,11 +8,9 @@ use std::time::Instant;
 use parking_lot::{Mutex, RwLock};
 
 use super::cache::item::Items;
-use super::cache::name_cache::NameCache;
-use super::folder_syncs::FolderSyncs;
 use super::graveyard::Graveyard;
 use super::metadata::records::Records;
-use super::{Inner, Setting, Volume};
+use super::{Inner, Memory, Setting, Volume};
 use crate::base::error::Result;
 use crate::base::identity;
 use crate::base::name::Name;
@@ -46,7 +44,7 @@ impl Volume {
         let (bare, facts, threads) = (kept.is_none(), identity::facts(&root)?, self.threads().clone());
         let streams = kept.map_or_else(|| root.try_clone(), |(_, streams)| Ok(streams))?;
         let mount = Arc::new(self.mount().of_snapshot(mount::is_remote(&root)?));
-        let (root_id, in_process_locks, unlisted, handle_index, snapshots) = Default::default();
+
         Ok(Volume(Arc::new(Inner {
             id: self.id(),
             hidden: streams.try_clone()?,
@@ -58,14 +56,8 @@ impl Volume {
             records: Records::Xattrs,
             graveyard: DropOnThreads::new(Graveyard::default(), &threads),
             items: DropOnThreads::new(Items::default(), &threads),
-            root_id,
             threads,
-            name_cache: NameCache::new(),
-            in_process_locks,
-            unlisted,
-            is_on_ceph: std::sync::OnceLock::new(),
-            handle_index,
-            snapshots,
+            memory: Memory::default(),
             past: Some(Past { live: self.clone(), above }),
             generations: None,
             read_only: true,
@@ -74,9 +66,7 @@ impl Volume {
             host_view: self.host_view(),
             node_user: self.node_user(),
             acl_attribute: self.0.acl_attribute.clone(),
-            failed_write_backs: 0.into(),
-            folder_syncs: FolderSyncs::default(),
-            was_used: false.into(),
+
             used_at: Instant::now().into(),
         })))
     }
@@ -93,7 +83,7 @@ impl Volume {
 
     /// Names the folder of snapshots. None means those of CephFS.
     pub fn set_snapshot_folder(&self, folder: Option<&SnapshotFolder>) {
-        let state = self.snapshot_state();
+        let state = &self.memory().snapshots;
         if state.folder.read().as_deref() != folder {
             *state.folder.write() = folder.cloned().map(Arc::new);
             *state.listed.lock() = None;
@@ -102,6 +92,6 @@ impl Volume {
 
     /// True if the folder of snapshots is this entry of the root, or lies below it.
     pub(crate) fn holds_snapshots_in(&self, name: &Name) -> bool {
-        self.live().unwrap_or(self).snapshot_state().folder.read().as_ref().is_some_and(|folder| folder.hides(name))
+        self.live().unwrap_or(self).memory().snapshots.folder.read().as_ref().is_some_and(|folder| folder.hides(name))
     }
 }

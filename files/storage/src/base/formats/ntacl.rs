@@ -3,7 +3,7 @@
 use sha2::{Digest as _, Sha256};
 
 use super::acl::{Acl, AclTag};
-use super::unix_rights::UnixRights;
+use super::unix_rights::{StoredAcl, UnixRights};
 
 /// Samba's default name, and the one that Ceph's smb module and Samba in containers use.
 pub(crate) const XATTRS: [&str; 2] = ["security.NTACL", "user.NTACL"];
@@ -11,10 +11,10 @@ pub(crate) const XATTRS: [&str; 2] = ["security.NTACL", "user.NTACL"];
 const HASH_AT: usize = 96;
 const DESCRIPTOR_AT: u32 = 160;
 
-/// The descriptor, and true if a change of the Unix permissions has cancelled it. None for an unknown version, which smbd ignores.
+/// The ACL of a file with these Unix permissions. None for an unknown version, which smbd ignores.
 ///
 /// Version 3 has only a hash that needs smbd to compute. Its list always counts, which can only take rights away.
-pub(crate) fn decode(stored: &[u8], rights: &UnixRights) -> Option<(Vec<u8>, bool)> {
+pub(crate) fn decode(stored: &[u8], rights: &UnixRights) -> Option<StoredAcl> {
     let (start, hash) = match u16::from_le_bytes(*stored.first_chunk()?) {
         1 => (8, None),
         2 => (28, None),
@@ -23,7 +23,7 @@ pub(crate) fn decode(stored: &[u8], rights: &UnixRights) -> Option<(Vec<u8>, boo
         _ => return None,
     };
     let descriptor = moved(stored.get(start as usize..)?, |offset| offset.wrapping_sub(start));
-    Some((descriptor, hash.is_some_and(|hash| !is_hash_of(hash, rights))))
+    Some(StoredAcl { descriptor, is_cancelled: hash.is_some_and(|hash| !is_hash_of(hash, rights)) })
 }
 
 /// Version 4 for a file with these Unix permissions. Without them it is version 1, which always counts.

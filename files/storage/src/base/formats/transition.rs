@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::acl::Acl;
 use super::ntacl;
-use super::unix_rights::{UnixChange, UnixRights};
+use super::unix_rights::{StoredAcl, UnixChange, UnixRights};
 use crate::base::error::{Error, Result};
 
 /// The record of a change that has begun. It is longer than any stamp.
@@ -22,12 +22,6 @@ pub(crate) struct Transition {
     /// Each is a descriptor, or a reference to one.
     pub(crate) old: Vec<u8>,
     pub(crate) new: Vec<u8>,
-}
-
-/// The ACL that a file in transition has.
-pub(crate) struct StoredAcl {
-    pub(crate) descriptor: Vec<u8>,
-    pub(crate) is_cancelled: bool,
 }
 
 impl Transition {

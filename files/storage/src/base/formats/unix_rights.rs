@@ -49,6 +49,13 @@ pub struct UnixChange {
     pub descriptor: Vec<u8>,
 }
 
+/// A stored ACL, and whether a later change of the Unix permissions has cancelled it.
+#[derive(Default)]
+pub(crate) struct StoredAcl {
+    pub(crate) descriptor: Vec<u8>,
+    pub(crate) is_cancelled: bool,
+}
+
 impl UnixChange {
     /// The mode, unless the ACLs set it.
     pub(crate) fn mode_to_set(&self) -> Option<u32> {

@@ -12,8 +12,9 @@ use crate::base::error::Result;
 use crate::base::identity;
 use crate::base::sys::{self, OFlags};
 use crate::handle::{Handle, OpenStream};
+use crate::mount::folder::open_private;
 use crate::mount::{hidden_folder, xattr};
-use crate::volume::charges::{CHARGED_XATTR, CHARGES, FREE_STREAM_BYTES, UNIT_BYTES, open_charge};
+use crate::volume::charges::{CHARGED_XATTR, CHARGES, FREE_STREAM_BYTES, UNIT_BYTES};
 
 /// A file of up to this size is not checked against the charges, because that takes several round trips.
 const UNCHECKED_FILE_BYTES: u64 = 64 << 10;
@@ -66,7 +67,7 @@ impl Handle {
         }
         let (charges, mut growing) = (hidden_folder::directory(self.volume.hidden(), CHARGES)?, Vec::new());
         for (folder, quota) in limited {
-            let charge = open_charge(hidden_folder::directory(&charges, &folder)?, &name, OFlags::CREATE)?;
+            let charge = open_private(hidden_folder::directory(&charges, &folder)?, &name, OFlags::WRONLY | OFlags::CREATE)?;
             let more = units.saturating_sub(identity::synced_facts(&charge)?.stx_size);
             if more > quota.free_bytes / UNIT_BYTES {
                 return Err(Errno::DQUOT.into());

@@ -64,6 +64,6 @@ impl Handle {
         let levels_up = || above.iter().rev().position(|folder| self.volume.bin_owner(folder).is_some());
         let Some(between) = (self.kind() == Kind::Directory).then(levels_up).flatten() else { return Ok(false) };
         let names = self.location().names;
-        is_copy(&self.file, self.volume.directory(&names[..names.len().saturating_sub(between + 1)])?.0.id)
+        is_copy(&self.file, self.volume.directory(&names[..names.len().saturating_sub(between + 1)])?.folder.id)
     }
 }

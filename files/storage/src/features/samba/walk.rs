@@ -30,7 +30,7 @@ impl Volume {
     ///
     /// `visit` gets the error of a folder that cannot be read, and the walk goes on.
     pub fn walk_all(&self, top: &SmbPath, visit: &mut dyn FnMut(&Visited<'_>, Result<()>)) {
-        let below = self.directory(top.names()).and_then(|(folder, names)| self.walk_below(folder, names, visit));
+        let below = self.directory(top.names()).and_then(|top| self.walk_below(top.folder, top.names, visit));
         visit(&Visited { volume: self, place: None, names: top.names().to_vec() }, below);
     }
 

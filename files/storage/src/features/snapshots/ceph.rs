@@ -10,7 +10,7 @@ use rustix::io::Errno;
 use crate::base::error::{Error, Result};
 use crate::base::identity;
 use crate::base::sys::{self, AtFlags, Mode, mkdirat, unlinkat};
-use crate::mount::folder::open_directory;
+use crate::mount::folder::{open_directory, texts_of};
 use crate::volume::Volume;
 
 impl Volume {
@@ -34,7 +34,7 @@ impl Volume {
 
     /// The folder in which this node has last taken a snapshot, or has last been refused one for another reason than a subvolume.
     fn own_ceph_snapshots(&self) -> Result<OwnedFd> {
-        self.ceph_snapshots_above(self.snapshot_state().ceph_levels.load(Ordering::Relaxed))?.ok_or(Error::NotFound)
+        self.ceph_snapshots_above(self.memory().snapshots.ceph_levels.load(Ordering::Relaxed))?.ok_or(Error::NotFound)
     }
 
     /// Takes a snapshot of CephFS: of the root, or of the subvolume that it lies in.
@@ -44,7 +44,7 @@ impl Volume {
             match mkdirat(folder, name, Mode::from_raw_mode(0o755)) {
                 Err(Errno::PERM) => levels += 1,
                 taken => {
-                    self.snapshot_state().ceph_levels.store(levels, Ordering::Relaxed);
+                    self.memory().snapshots.ceph_levels.store(levels, Ordering::Relaxed);
                     return Ok(taken?);
                 }
             }
@@ -54,7 +54,7 @@ impl Volume {
 
     /// The names of the snapshots at the place of the last one that this node has taken.
     pub fn ceph_snapshot_names(&self) -> Result<Vec<String>> {
-        sys::list_owned(self.own_ceph_snapshots()?)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+        texts_of(sys::list_owned(self.own_ceph_snapshots()?)?)
     }
 
     /// Removes a snapshot of CephFS from the root, or else from the nearest folder above that has

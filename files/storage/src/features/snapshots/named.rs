@@ -10,6 +10,7 @@ use crate::base::error::{Error, Result};
 use crate::base::name::Name;
 use crate::base::path::SmbPath;
 use crate::mount::snapshots::{Resolve, Snapshot, of_entry, read_entries};
+use crate::names::walk::Reached;
 use crate::volume::Volume;
 
 /// One entry of a folder's `.snapshot`.
@@ -39,7 +40,7 @@ impl NamedSnapshot {
 impl Volume {
     /// True if clients get previous versions as soon as there is a snapshot.
     pub fn offers_versions(&self) -> Result<bool> {
-        let is_named = self.snapshot_state().folder.read().is_some();
+        let is_named = self.memory().snapshots.folder.read().is_some();
         Ok(self.snapshots_keep_rights() && (is_named || self.is_on_ceph()?))
     }
 
@@ -80,7 +81,8 @@ impl Volume {
         let ((folder, setting), above, names) = if wanted.depth == 0 {
             (self.open_snapshots(resolve)?.ok_or(Error::NotFound)?, Vec::new(), Vec::new())
         } else {
-            let (mut live, names) = self.described_directory(path.names().get(..wanted.depth).ok_or(Error::NotFound)?, false)?;
+            let to_top = path.names().get(..wanted.depth).ok_or(Error::NotFound)?;
+            let Reached { folder: mut live, names } = self.described_directory(to_top, false)?;
             live.descriptors.pop();
             ((self.ceph_snapshots_of(&live)?, None), live.descriptors, names)
         };

@@ -22,8 +22,8 @@ use super::PLACES;
 use crate::base::error::{Error, Result};
 use crate::base::identity;
 use crate::base::name::Name;
-use crate::base::sys::{self, AtFlags, Mode, OFlags, openat, renameat, unlinkat};
-use crate::mount::folder::{open_directory, sync_folder};
+use crate::base::sys::{self, Mode, OFlags, openat, renameat};
+use crate::mount::folder::{open_directory, open_if_there, open_private, remove_if_there, sync_folder, texts_of};
 use crate::mount::{self, hidden_folder};
 use crate::volume::Volume;
 use crate::volume::places::{FilePlaces, Journal, Place};
@@ -85,22 +85,6 @@ impl Place {
     }
 }
 
-fn open(folder: &OwnedFd, name: &str, flags: OFlags) -> Result<File> {
-    Ok(openat(folder, name, flags | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::RUSR | Mode::WUSR)?.into())
-}
-
-fn names_in(folder: &OwnedFd) -> Result<Vec<String>> {
-    sys::list(folder)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
-}
-
-fn remove(folder: &OwnedFd, name: &str) -> Result<()> {
-    match unlinkat(folder, name, AtFlags::empty()) {
-        // Another node has merged it too.
-        Err(Errno::NOENT) => Ok(()),
-        removed => Ok(removed?),
-    }
-}
-
 fn search_run(run: &File, id: FileId) -> Result<Option<Place>> {
     let (mut low, mut high, mut bytes) = (0, identity::facts(run)?.stx_size / RECORD_BYTES, [0; 56]);
     while low < high {
@@ -134,7 +118,7 @@ fn merge(mut inputs: Vec<Box<dyn Read + '_>>, out: &mut impl Write, has_all_runs
 
 impl Volume {
     fn file_places(&self) -> &FilePlaces {
-        &self.handle_index().files
+        &self.memory().handle_index.files
     }
 
     /// Other nodes find the record after [`save_places`](Volume::save_places).
@@ -173,7 +157,7 @@ impl Volume {
         match appended {
             // Clients have to be able to delete files from a full disk. Only this node can find these files by their ids then.
             Err(Error::DiskFull) => Ok(()),
-            appended => appended.inspect_err(|_| self.handle_index().forget(places.iter().map(|place| place.id))),
+            appended => appended.inspect_err(|_| self.memory().handle_index.forget(places.iter().map(|place| place.id))),
         }
     }
 
@@ -238,7 +222,7 @@ impl Volume {
     }
 
     fn read_journal(&self, folder: &OwnedFd, name: &str) -> Result<Vec<Place>> {
-        let file = open(folder, name, if self.mount().refreshes_by_writing() { OFlags::RDWR } else { OFlags::RDONLY })?;
+        let file = open_private(folder, name, if self.mount().refreshes_by_writing() { OFlags::RDWR } else { OFlags::RDONLY })?;
         self.mount().refresh(&file)?;
         let mut reader = BufReader::with_capacity(1 << 16, file);
         std::iter::from_fn(|| Place::read(&mut reader).transpose()).collect()
@@ -246,17 +230,14 @@ impl Volume {
 
     /// The places that any node has recorded for a file since its last deletion, newest first.
     pub(super) fn places_of(&self, id: FileId) -> Result<Vec<Place>> {
-        let folder = match open_directory(self.hidden(), FOLDER) {
-            Err(Errno::NOENT) => return Ok(Vec::new()),
-            folder => folder?,
-        };
+        let Some(folder) = open_if_there(self.hidden(), FOLDER)? else { return Ok(Vec::new()) };
         let of_file = |name: &String| match name.split('-').next() {
             Some("journal") => Ok(self.read_journal(&folder, name)?.into_iter().filter(|place| place.id == id).collect()),
-            Some("run") => Ok(Vec::from_iter(search_run(&open(&folder, name, OFlags::RDONLY)?, id)?)),
+            Some("run") => Ok(Vec::from_iter(search_run(&open_private(&folder, name, OFlags::RDONLY)?, id)?)),
             _ => Ok(Vec::new()),
         };
         for _ in 0..ATTEMPTS_MAX {
-            let mut places = match names_in(&folder)?.iter().map(of_file).collect::<Result<Vec<Vec<Place>>>>() {
+            let mut places = match texts_of(sys::list(&folder)?)?.iter().map(of_file).collect::<Result<Vec<Vec<Place>>>>() {
                 Err(Error::NotFound) => continue,
                 places => places?.concat(),
             };
@@ -281,18 +262,18 @@ impl Volume {
     fn merge_places(&self) -> Result<()> {
         let (folder, own) = (open_directory(self.hidden(), FOLDER)?, std::mem::take(&mut *self.file_places().finished.lock()));
         let (mut merged, mut places, mut runs) = (Vec::new(), Vec::new(), Vec::new());
-        for name in names_in(&folder)? {
+        for name in texts_of(sys::list(&folder)?)? {
             match name.split('-').next() {
                 Some("journal") if own.contains(&name) || age_of(&name) > ABANDONED_AFTER => {
                     places.extend(self.read_journal(&folder, &name)?);
                     merged.push(name);
                 }
                 Some("run") => {
-                    let run = open(&folder, &name, OFlags::RDONLY)?;
+                    let run = open_private(&folder, &name, OFlags::RDONLY)?;
                     runs.push((identity::facts(&run)?.stx_size, name, run));
                 }
                 // Its node has died in a merge.
-                Some("part") if age_of(&name) > KEPT_FOR / 30 => remove(&folder, &name)?,
+                Some("part") if age_of(&name) > KEPT_FOR / 30 => remove_if_there(&folder, &name)?,
                 _ => {}
             }
         }
@@ -313,16 +294,16 @@ impl Volume {
             }
         }
         let (part, has_all_runs) = (new_name("part"), inputs.len() > count);
-        let file = open(&folder, &part, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
+        let file = open_private(&folder, &part, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
         let written =
             merge(inputs, &mut BufWriter::with_capacity(1 << 16, &file), has_all_runs).and_then(|()| Ok(sys::sync_all(&file)?));
         if let Err(error) =
             written.and_then(|()| mount::close(file)).and_then(|()| Ok(renameat(&folder, &part, &folder, new_name("run"))?))
         {
-            return remove(&folder, &part).and(Err(error));
+            return remove_if_there(&folder, &part).and(Err(error));
         }
         sync_folder(&folder)?;
-        merged.iter().try_for_each(|name| remove(&folder, name))
+        merged.iter().try_for_each(|name| remove_if_there(&folder, name))
     }
 }
 

@@ -50,7 +50,7 @@ impl Volume {
             let path = name.map_or_else(|| Rc::clone(&above), |name| Rc::new(above.join(&name)));
             let folder = match self.walk(path.names(), false, |_| Ok(())) {
                 Err(Error::PathNotFound | Error::AccessDenied) => continue,
-                walked => walked?.0,
+                walked => walked?.folder,
             };
             for entry in sys::list(&folder)? {
                 let entry = entry?;

@@ -46,11 +46,16 @@ pub(crate) struct Item {
 
 /// The size, and the times of the last write and the last change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Version(u64, i64, i64);
+pub(crate) struct Version {
+    size: u64,
+    written: i64,
+    changed: i64,
+}
 
 impl Version {
     pub(super) fn of(facts: &Statx) -> Version {
-        Version(facts.stx_size, identity::nanoseconds(facts.stx_mtime), identity::nanoseconds(facts.stx_ctime))
+        let written = identity::nanoseconds(facts.stx_mtime);
+        Version { size: facts.stx_size, written, changed: identity::nanoseconds(facts.stx_ctime) }
     }
 }
 
@@ -115,7 +120,7 @@ impl Item {
         if !self.facts().has_new_pages {
             return None;
         }
-        self.pages.lock().map(|Version(size, ..)| size)
+        self.pages.lock().map(|version| version.size)
     }
 
     /// Notes the attributes after a refresh or a write. None if the pages may differ from the file.

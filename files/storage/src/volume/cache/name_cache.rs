@@ -78,11 +78,13 @@ pub(crate) struct Reading {
 /// A change that this server is making to a folder whose names it remembers.
 pub(crate) struct OwnChange(Arc<SyscallMutex<Folder>>);
 
-impl NameCache {
-    pub(crate) fn new() -> NameCache {
+impl Default for NameCache {
+    fn default() -> NameCache {
         NameCache { mark: rand::random(), folders: SyscallMutex::default() }
     }
+}
 
+impl NameCache {
     /// What is known of a name in a folder.
     pub(crate) fn presence(&self, directory: &File, id: FileId, name: &Name) -> Presence {
         let Some(folder) = self.folder(id) else { return Presence::Unknown };

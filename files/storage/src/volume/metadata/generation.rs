@@ -16,6 +16,7 @@ use crate::base::error::{Error, Result};
 use crate::base::identity;
 use crate::base::name::Name;
 use crate::base::sys::{self, Mode, OFlags, XattrFlags, fgetxattr, fsetxattr, openat, readlinkat, symlinkat};
+use crate::mount::folder::texts_of;
 use crate::mount::hidden_folder;
 
 /// The file that nothing changes.
@@ -62,15 +63,9 @@ impl Generations {
     /// True if a node has stored generations here, and their attribute is gone. The attributes of
     /// the share's files are then gone too.
     pub(crate) fn are_lost(hidden: &OwnedFd) -> Result<bool> {
-        let mut is_marked = false;
-        let mut links = Vec::new();
-        for entry in sys::list(hidden)? {
-            let name = entry?.file_name().to_string_lossy().into_owned();
-            is_marked |= name == STORED_MARK;
-            if name.starts_with(LINK_PREFIX) {
-                links.push(name);
-            }
-        }
+        let names = texts_of(sys::list(hidden)?)?;
+        let is_marked = names.iter().any(|name| name == STORED_MARK);
+        let links: Vec<String> = names.into_iter().filter(|name| name.starts_with(LINK_PREFIX)).collect();
         if !is_marked && links.is_empty() {
             return Ok(false);
         }

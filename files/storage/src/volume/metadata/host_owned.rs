@@ -56,7 +56,7 @@ impl Volume {
         {
             // smbd ignores its ACL after a chmod on the host. Here it still counts, because
             // without it nothing would protect a file of the node's user.
-            rights.descriptor = ntacl::decode(&value, &rights).unwrap_or_default().0;
+            rights.descriptor = ntacl::decode(&value, &rights).unwrap_or_default().descriptor;
         }
         Ok(if is_own { rights.descriptor } else { [&[OF_HOST_USER], &rights.encode()[..]].concat() })
     }

@@ -8,12 +8,10 @@ use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
 
 use lease::FileId;
-use rustix::io::Errno;
 
 use crate::base::error::{Error, Result};
 use crate::base::name::Name;
-use crate::base::sys::{AtFlags, unlinkat};
-use crate::mount::folder::{self, sync_folder};
+use crate::mount::folder::{self, remove_if_there, sync_folder};
 use crate::mount::{entries, hidden_folder};
 use crate::volume::Volume;
 
@@ -91,10 +89,7 @@ impl Volume {
     pub(crate) fn remove_large_attributes(&self, id: FileId, except: Option<&str>) -> Result<()> {
         let Some(folder) = self.stream_directory(id)? else { return Ok(()) };
         for name in names_in(&folder)?.iter().filter(|name| Some(name.as_str()) != except) {
-            match unlinkat(&folder, name, AtFlags::empty()) {
-                Ok(()) | Err(Errno::NOENT) => {}
-                Err(errno) => return Err(errno.into()),
-            }
+            remove_if_there(&folder, name)?;
         }
         Ok(())
     }

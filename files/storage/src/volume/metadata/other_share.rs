@@ -8,14 +8,13 @@ use std::os::fd::{BorrowedFd, OwnedFd};
 use std::path::PathBuf;
 
 use lease::FileId;
-use rustix::io::Errno;
 
 use super::records::Extra;
 use crate::base::error::{Error, Result};
 use crate::base::identity;
 use crate::base::name::Name;
 use crate::base::sys::Statx;
-use crate::mount::folder::{open_directory, open_root, path_of};
+use crate::mount::folder::{open_if_there, open_root, path_of};
 use crate::mount::{entries, hidden_folder, xattr};
 use crate::volume::Volume;
 use crate::volume::cluster::ClusterLock;
@@ -79,10 +78,7 @@ impl Volume {
             self.copy_descriptor(&hidden, &xattr::get(file, Extra::SecurityDescriptor.xattr())?.unwrap_or_default())?;
             let name = Name::file(&origin.id.to_string())?;
             entries::look_up_again(&streams, &name);
-            let folder = match open_directory(&streams, name.on_host()) {
-                Err(Errno::NOENT) => continue,
-                folder => folder?,
-            };
+            let Some(folder) = open_if_there(&streams, name.on_host())? else { continue };
             if may_have_streams_in(&folder, facts, origin.id)? {
                 return self.copy_streams(&folder, new);
             }

@@ -9,7 +9,8 @@ use rustix::io::Errno;
 
 use crate::base::error::{Error, Result};
 use crate::base::formats::record::{RECORD_XATTR, Record};
-use crate::base::sys::{AtFlags, XattrFlags, fgetxattr, fremovexattr, fsetxattr, lgetxattr, unlinkat};
+use crate::base::sys::{XattrFlags, fgetxattr, fremovexattr, fsetxattr, lgetxattr};
+use crate::mount::folder::remove_if_there;
 use crate::mount::hidden_folder;
 
 /// Bytes of one kind that are kept in an extended attribute. Some file systems keep all of it in one block of 4 KiB.
@@ -104,19 +105,11 @@ impl Records {
 
     /// The file is gone.
     pub(crate) fn forget(&self, id: FileId) -> Result<()> {
-        match self {
-            Records::Xattrs => Ok(()),
-            Records::Sidecar(directory) => {
-                let extras = Extra::ALL.map(|extra| extra.file_name(id));
-                for name in extras.into_iter().chain([id.to_string()]) {
-                    match unlinkat(directory, name, AtFlags::empty()) {
-                        Ok(()) | Err(Errno::NOENT) => {}
-                        Err(errno) => return Err(errno.into()),
-                    }
-                }
-                Ok(())
-            }
+        let Records::Sidecar(directory) = self else { return Ok(()) };
+        for extra in Extra::ALL {
+            remove_if_there(directory, extra.file_name(id))?;
         }
+        remove_if_there(directory, id.to_string())
     }
 
     pub(crate) fn extra(&self, file: impl AsFd, id: FileId, extra: Extra) -> Result<Vec<u8>> {
@@ -147,10 +140,7 @@ impl Records {
                 Err(Errno::NOSPC | Errno::TOOBIG | Errno::RANGE) => Err(Error::AttributesTooLarge),
                 set => Ok(set?),
             },
-            (Records::Sidecar(directory), []) => match unlinkat(directory, extra.file_name(id), AtFlags::empty()) {
-                Ok(()) | Err(Errno::NOENT) => Ok(()),
-                Err(errno) => Err(errno.into()),
-            },
+            (Records::Sidecar(directory), []) => remove_if_there(directory, extra.file_name(id)),
             (Records::Sidecar(directory), bytes) => hidden_folder::replace(directory, &extra.file_name(id), bytes, false),
         }
     }

@@ -3,16 +3,15 @@
 //! Each is a file in `.tenure/descriptors`, named after its SHA-256, and the attribute holds that name. All files that inherit a long access list share
 //! one. It never changes and is never removed, so no mount can have a stale copy, and a file that the host copies keeps its list.
 
-use std::fmt::Write as _;
 use std::os::fd::OwnedFd;
 
-use rustix::io::Errno;
+use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
 use crate::base::error::{Error, Result};
 use crate::base::name::Name;
 use crate::mount::entries;
-use crate::mount::folder::{open_directory, sync_folder};
+use crate::mount::folder::{open_if_there, sync_folder};
 use crate::mount::hidden_folder::{self, DESCRIPTOR_BYTES_MAX};
 use crate::volume::Volume;
 
@@ -29,7 +28,7 @@ impl Volume {
         let hash = Sha256::digest(bytes);
         if self.stored_descriptor(&hash)?.is_none() {
             let folder = hidden_folder::directory(self.hidden(), FOLDER)?;
-            hidden_folder::replace(&folder, &name_of(&hash), bytes, true)?;
+            hidden_folder::replace(&folder, &HEXLOWER.encode(&hash), bytes, true)?;
             sync_folder(&folder)?;
             sync_folder(self.hidden())?;
         }
@@ -39,10 +38,8 @@ impl Volume {
     /// Copies the descriptor that a value refers to from another share's hidden folder.
     pub(super) fn copy_descriptor(&self, hidden: &OwnedFd, value: &[u8]) -> Result<()> {
         let Some(hash) = hash_in(value) else { return Ok(()) };
-        let found = match open_directory(hidden, FOLDER) {
-            Err(Errno::NOENT) => None,
-            folder => hidden_folder::read(folder?, &name_of(hash))?,
-        };
+        let Some(folder) = open_if_there(hidden, FOLDER)? else { return Ok(()) };
+        let found = hidden_folder::read(folder, &HEXLOWER.encode(hash))?;
         found.map_or(Ok(()), |descriptor| self.store_descriptor(&descriptor).map(drop))
     }
 
@@ -60,7 +57,7 @@ impl Volume {
         if self.is_bare() {
             return Ok(None);
         }
-        let (folder, name) = (hidden_folder::directory(self.hidden(), FOLDER)?, name_of(hash));
+        let (folder, name) = (hidden_folder::directory(self.hidden(), FOLDER)?, HEXLOWER.encode(hash));
         if self.mount().is_remote() {
             entries::look_up_again(&folder, &Name::file(&name)?);
         }
@@ -71,11 +68,4 @@ impl Volume {
 /// None if an attribute's value is no reference.
 fn hash_in(value: &[u8]) -> Option<&[u8]> {
     value.strip_prefix(&[REFERENCE]).filter(|hash| hash.len() == Sha256::output_size())
-}
-
-fn name_of(hash: &[u8]) -> String {
-    hash.iter().fold(String::new(), |mut name, byte| {
-        write!(name, "{byte:02x}").expect("a text takes what is written");
-        name
-    })
 }

@@ -5,12 +5,10 @@
 //! each has a small file in `.tenure/owners`, which is named after its id.
 
 use lease::FileId;
-use rustix::io::Errno;
 
 use crate::base::error::Result;
 use crate::base::name::Name;
-use crate::base::sys::{AtFlags, unlinkat};
-use crate::mount::folder::open_directory;
+use crate::mount::folder::{open_if_there, remove_if_there};
 use crate::mount::{Cache, entries, hidden_folder};
 use crate::volume::Volume;
 
@@ -39,10 +37,7 @@ impl Volume {
         if may_be_stale {
             entries::look_up_again(self.hidden(), &Name::file(FOLDER)?);
         }
-        let folder = match open_directory(self.hidden(), FOLDER) {
-            Err(Errno::NOENT) => return Ok(None),
-            folder => folder?,
-        };
+        let Some(folder) = open_if_there(self.hidden(), FOLDER)? else { return Ok(None) };
         let name = id.to_string();
         if may_be_stale {
             entries::look_up_again(&folder, &Name::file(&name)?);
@@ -61,9 +56,6 @@ impl Volume {
 
     /// A later special file can get the same id, and must not get these owners with it.
     pub(crate) fn forget_special_rights(&self, id: FileId) -> Result<()> {
-        match unlinkat(self.hidden(), format!("{FOLDER}/{id}"), AtFlags::empty()) {
-            Ok(()) | Err(Errno::NOENT) => Ok(()),
-            Err(errno) => Err(errno.into()),
-        }
+        remove_if_there(self.hidden(), format!("{FOLDER}/{id}"))
     }
 }

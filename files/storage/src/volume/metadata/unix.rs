@@ -1,4 +1,9 @@
 //! Reads the owner, mode and ACLs of a file, and the access list that is stored beside them.
+//!
+//! The daemon of GlusterFS keeps them for a second after another node has changed them, and no call
+//! refreshes a folder there without changing its `ctime`. So the node that changes a folder's
+//! permissions stores the new `ctime` in an extended attribute, which the daemon does not cache.
+//! Another node refreshes the folder only while its mount shows no later `ctime`.
 
 #[cfg(test)]
 mod tests;
@@ -15,9 +20,13 @@ use crate::base::formats::ntacl::{self, XATTRS};
 use crate::base::formats::transition::Transition;
 use crate::base::formats::unix_rights::UnixRights;
 use crate::base::identity;
-use crate::base::sys::Statx;
-use crate::mount::{Caches, xattr};
+use crate::base::stat::Kind;
+use crate::base::sys::{Statx, fchown};
+use crate::mount::entries::store_hint;
+use crate::mount::late_errors::LateErrors;
+use crate::mount::{Cache, Caches, xattr};
 use crate::volume::Volume;
+use crate::volume::cache::item::Item;
 
 pub(crate) const ACCESS_ACL: &str = "system.posix_acl_access";
 
@@ -25,6 +34,9 @@ pub(crate) const DEFAULT_ACL: &str = "system.posix_acl_default";
 
 /// The hash of the Unix permissions that the file had when a client set its list. So `chmod` on the host cancels the list, as under smbd.
 pub(crate) const STAMP_XATTR: &str = "user.tenure.stamp";
+
+/// The folder's `ctime` after a node last changed its permissions: nanoseconds since 1970, little-endian.
+const CHANGED_XATTR: &str = "user.tenure.chmod";
 
 impl UnixRights {
     /// The permissions without a descriptor.
@@ -77,9 +89,10 @@ impl Volume {
             && stamp.is_none()
             && let Some(stored) = xattr::get(&file, name)?
         {
-            (rights.descriptor, rights.is_cancelled) = ntacl::decode(&stored, &rights).unwrap_or_default();
+            let stored = ntacl::decode(&stored, &rights).unwrap_or_default();
+            rights.descriptor = stored.descriptor;
             // Samba's hash covers the POSIX ACLs. If this mount hides them, the stored ACL has to count, or its denials would be lost.
-            rights.is_cancelled = rights.is_cancelled && xattr::is_supported(&file, ACCESS_ACL)?;
+            rights.is_cancelled = stored.is_cancelled && xattr::is_supported(&file, ACCESS_ACL)?;
         } else if names.has(Extra::SecurityDescriptor.xattr()) {
             rights.is_cancelled = stamp.is_some_and(|stamp| !ntacl::is_hash_of(&stamp, &rights));
             rights.descriptor = self.extra(&file, id, Extra::SecurityDescriptor)?;
@@ -108,5 +121,36 @@ impl Volume {
             Some(name) => names.has(name).then_some(name),
             None => XATTRS.into_iter().find(|name| names.has(name)),
         }
+    }
+
+    /// Has the mount's daemon fetch the owner, mode and ACL again, if it may have old ones.
+    pub(crate) fn refresh_rights(&self, file: impl AsFd, kind: Kind, item: Option<&Item>, late_errors: &LateErrors) -> Result<()> {
+        if self.mount().caches().data != Cache::Daemon {
+            return Ok(());
+        }
+        if kind != Kind::Directory {
+            return self.refresh(file, item, Cache::Daemon, late_errors).map(drop);
+        }
+        let changed = xattr::get(&file, CHANGED_XATTR)?.and_then(|bytes| bytes.try_into().ok()).map(i64::from_le_bytes);
+        if let Some(changed) = changed
+            && identity::nanoseconds(identity::synced_facts(&file)?.stx_ctime) <= changed
+        {
+            // The daemon has to pass this call to its servers, and their answer replaces what it has cached.
+            match fchown(&file, None, None).map_err(Error::from) {
+                // No node changes permissions through such a mount.
+                Ok(()) | Err(Error::WriteProtected) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Tells the other nodes that this one has changed the permissions of a file or folder.
+    pub(crate) fn note_rights_changed(&self, file: impl AsFd, kind: Kind) -> Result<()> {
+        if self.mount().caches().data != Cache::Daemon || kind != Kind::Directory {
+            return Ok(());
+        }
+        let changed = identity::nanoseconds(identity::synced_facts(&file)?.stx_ctime);
+        store_hint(file, CHANGED_XATTR, &changed.to_le_bytes())
     }
 }
