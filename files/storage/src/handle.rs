@@ -6,25 +6,23 @@ mod extra;
 pub(crate) mod first_look;
 mod flush;
 pub(crate) mod host_file;
-mod kept_times;
-mod missed_times;
 mod pages;
 mod permissions;
 pub(crate) mod stamp;
 pub(crate) mod streams;
+mod times;
 
 use std::fs::File;
 use std::os::fd::{AsFd, AsFd as _};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::SystemTime;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use lease::{FileId, FileKey};
 use parking_lot::{Mutex, RwLock};
 
 use self::first_look::FirstLook;
 use self::host_file::HostFile;
-use self::kept_times::KeptTimes;
+use self::times::KeptTimes;
 use crate::base::attributes::Attributes;
 use crate::base::error::{Error, Result};
 use crate::base::formats::record::Record;
@@ -34,8 +32,7 @@ use crate::base::location::{Location, PackedLocation};
 use crate::base::name::Name;
 use crate::base::path::{PATH_BYTES_MAX, SmbPath};
 use crate::base::short_name::short_name;
-use crate::base::stat::{Found, Kind, Stat, Times, kind_of, timespec};
-use crate::base::sys::{Timestamps, futimens};
+use crate::base::stat::{Found, Kind, Stat, kind_of};
 use crate::base::threads::waiting::SyscallMutex;
 use crate::mount::Cache;
 use crate::mount::late_errors::LateErrors;
@@ -287,34 +284,6 @@ impl Handle {
     /// Where its data ends, in bytes, as far as this node's mount knows without asking.
     pub fn size(&self) -> Result<u64> {
         Ok(identity::facts(self.data()?)?.stx_size)
-    }
-
-    /// Sets times (MS-FSA 2.1.5.15.2). Later changes through this handle leave a change time that was set as it is.
-    pub fn set_times(&self, times: Times) -> Result<()> {
-        if let Some(created) = times.created {
-            self.change_record(|record| record.created = Some(created))?;
-        }
-        if times.accessed.is_some() || times.written.is_some() {
-            let stamps = Timestamps { last_access: timespec(times.accessed), last_modification: timespec(times.written) };
-            futimens(&self.file, &stamps)?;
-        }
-        if let Some(written) = times.written {
-            self.keep_written(true);
-            if self.kind == Kind::Directory {
-                self.volume.mount().note_folder_time(&self.file, written)?;
-            }
-        }
-        if let Some(changed) = times.changed {
-            // Last: it is kept with the moment at which it was set.
-            self.change_record(|record| record.changed = Some((changed, SystemTime::now())))?;
-            self.keep_change_time(changed);
-        }
-        Ok(())
-    }
-
-    /// Whether what is written through this handle from now on leaves the time of the last write as it is (MS-FSA 2.1.5.15.2).
-    pub fn keep_written(&self, keep: bool) {
-        self.keeps_written.store(keep, Ordering::Relaxed);
     }
 
     /// Sets the attributes (MS-FSA 2.1.5.15.2): those that clients may set; DIRECTORY and NORMAL follow from the rest.

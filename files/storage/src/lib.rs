@@ -13,10 +13,22 @@
 //! share, which clients neither see nor reach: named streams, and the attributes too where there are no extended ones. A file system
 //! has to say when a file was born, or have extended attributes for users.
 //!
-//! **Each node may have its own mount** of a cluster file system. `mount::probe` finds out what that mount caches; `mount` and `names::entries` get past it.
-//! `cache` spares most of that while no other node changes a file or folder.
+//! **Each node may have its own mount** of a cluster file system. `mount::probe` finds out what that
+//! mount caches, and `mount` gets past it. `volume::cache` spares most of that while no other node
+//! changes a file or folder. Linux only: `statx`, `renameat2` and `/proc/self/fd` are its own.
 //!
-//! Linux only: `statx`, `renameat2` and `/proc/self/fd` are its own.
+//! **The modules are floors.** Each imports and calls only those with a lower number. Several floors
+//! add methods to [`Volume`] and [`Handle`].
+//!
+//! | floor | job |
+//! | --- | --- |
+//! | 7 `features` | snapshots, recycle bins, the move from Samba, the nodes' journal, and upkeep |
+//! | 6 `data` | reads, writes and copies, and the quotas that limit them |
+//! | 5 `names` | from a path or an id to a handle; listing, making, renaming and removing |
+//! | 4 `handle` | one open file: its times, attributes, permissions, streams and syncs |
+//! | 3 `volume` | one share: its locks and caches, and what it stores beside its files |
+//! | 2 `mount` | this node's mount: its defects, and the calls that get past its caches |
+//! | 1 `base` | errors, counted system calls, threads, names and paths, and stored formats |
 
 mod base;
 mod data;

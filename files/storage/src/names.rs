@@ -2,10 +2,8 @@
 //! listed, made, changed and removed.
 
 mod by_id;
-mod changing;
 pub(crate) mod create;
 pub(crate) mod directory;
-mod flush;
 pub(crate) mod listing;
 pub(crate) mod listing_attributes;
 pub(crate) mod location;

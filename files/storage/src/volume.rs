@@ -117,7 +117,8 @@ pub enum HostView {
     /// Only the access lists that clients set count.
     #[default]
     Windows,
-    /// Owners, modes and POSIX ACLs count. Each security descriptor that the volume gives is an encoded [`UnixRights`].
+    /// Owners, modes and POSIX ACLs count. Each security descriptor that the volume gives is an encoded
+    /// [`UnixRights`](crate::UnixRights).
     Unix,
     /// Also, a file whose name begins with a dot has the attribute HIDDEN.
     UnixHidingDotFiles,

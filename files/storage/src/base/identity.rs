@@ -1,4 +1,5 @@
-//! What the host knows of a file, and the id that follows from that. Older versions know no other id; this one [stores](super::ids) it.
+//! What the host knows of a file, and the id that follows from that. Older versions know no other
+//! id; this one [stores](crate::volume::metadata::ids) it.
 
 use std::os::fd::AsFd;
 

@@ -47,13 +47,13 @@ impl Pattern {
     pub fn matches(&self, name: &str) -> bool {
         let name: Vec<char> = name.chars().map(upper).collect();
         let last_dot = name.iter().rposition(|c| *c == '.');
-        let mut reached = Positions(vec![false; self.upper.len() + 1]);
+        let mut reached = vec![false; self.upper.len() + 1];
         let mut after = reached.clone();
-        reached.mark(0);
+        reached[0] = true;
         for (index, c) in name.iter().enumerate() {
-            after.0.fill(false);
+            after.fill(false);
             for at in 0..self.upper.len() {
-                if reached.has(at) {
+                if reached[at] {
                     self.step(at, *c, last_dot == Some(index), &mut reached, &mut after);
                 }
             }
@@ -61,43 +61,27 @@ impl Pattern {
         }
         // What may stand for nothing at the end of a name is passed over.
         let optional = |c: &char| matches!(c, '*' | '<' | '>' | '"');
-        (0..=self.upper.len()).any(|at| reached.has(at) && self.upper.iter().skip(at).all(optional))
+        (0..=self.upper.len()).any(|at| reached[at] && self.upper.iter().skip(at).all(optional))
     }
 
     /// Reads `c` at position `at`: marks what is reached without it (in `here`, always further on) and what with it (in `after`).
-    fn step(&self, at: usize, c: char, is_last_dot: bool, here: &mut Positions, after: &mut Positions) {
+    fn step(&self, at: usize, c: char, is_last_dot: bool, here: &mut [bool], after: &mut [bool]) {
         match self.upper.get(at) {
             Some('*') => {
-                here.mark(at + 1);
-                after.mark(at);
+                here[at + 1] = true;
+                after[at] = true;
             }
             // Anything up to and with the last dot of the name, and nothing behind it.
             Some('<') => {
-                here.mark(at + 1);
-                after.mark(if is_last_dot { at + 1 } else { at });
+                here[at + 1] = true;
+                after[if is_last_dot { at + 1 } else { at }] = true;
             }
             // One character, or nothing before a dot.
-            Some('>') if c == '.' => here.mark(at + 1),
-            Some('?' | '>') => after.mark(at + 1),
-            Some('"') if c == '.' => after.mark(at + 1),
-            Some(literal) if *literal == c => after.mark(at + 1),
+            Some('>') if c == '.' => here[at + 1] = true,
+            Some('?' | '>') => after[at + 1] = true,
+            Some('"') if c == '.' => after[at + 1] = true,
+            Some(literal) if *literal == c => after[at + 1] = true,
             Some(_) | None => {}
-        }
-    }
-}
-
-/// A set of positions in a pattern.
-#[derive(Clone)]
-struct Positions(Vec<bool>);
-
-impl Positions {
-    fn has(&self, at: usize) -> bool {
-        self.0.get(at).copied().unwrap_or_default()
-    }
-
-    fn mark(&mut self, at: usize) {
-        if let Some(place) = self.0.get_mut(at) {
-            *place = true;
         }
     }
 }

@@ -9,7 +9,7 @@ use super::error::{Error, Result};
 use super::formats::record::Record;
 use super::identity;
 use super::name::Name;
-use super::sys::{FileType, Statx, StatxTimestamp, Timespec, UTIME_NOW, UTIME_OMIT};
+use super::sys::{Statx, StatxTimestamp, Timespec, UTIME_NOW, UTIME_OMIT};
 
 /// Bytes of a block as `stat` counts them, whatever the file system's own are.
 pub(crate) const STAT_BLOCK_BYTES: u64 = 512;
@@ -142,16 +142,11 @@ pub struct Lookup {
 
 /// File or directory; [`Error::AccessDenied`] for anything else.
 pub(crate) fn kind_of(facts: &Statx) -> Result<Kind> {
-    match identity::file_type(facts) {
-        FileType::RegularFile => Ok(Kind::File),
-        FileType::Directory => Ok(Kind::Directory),
-        FileType::Symlink
-        | FileType::Fifo
-        | FileType::Socket
-        | FileType::CharacterDevice
-        | FileType::BlockDevice
-        | FileType::Unknown => Err(Error::AccessDenied),
+    let kind = identity::file_type(facts);
+    if kind.is_dir() {
+        return Ok(Kind::Directory);
     }
+    if kind.is_file() { Ok(Kind::File) } else { Err(Error::AccessDenied) }
 }
 
 /// Times to set; what is none stays.

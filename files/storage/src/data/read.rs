@@ -56,7 +56,7 @@ impl Handle {
         if self.volume.mount().caches().data == Cache::Coherent {
             return append_from(file, buffer, bytes, offset, None);
         }
-        self.file_with_data().stop_read_ahead()?;
+        self.stream_or_file().stop_read_ahead()?;
         // Without advice the kernel would ask the storage for one piece after the other.
         let pieces = (offset..offset.saturating_add(bytes as u64)).step_by(PIECE_BYTES).skip(1);
         let length_at = |piece: u64| NonZeroU64::new((bytes as u64 - (piece - offset)).min(PIECE_BYTES as u64));

@@ -2,7 +2,6 @@
 
 mod apple;
 mod export;
-mod fork_file;
 mod host_attributes;
 mod import;
 mod restore;

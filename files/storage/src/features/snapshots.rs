@@ -1,7 +1,6 @@
 //! The snapshots of a volume: those of CephFS, or those in a folder that an operator has named.
 
 mod ceph;
-mod hard_links;
 pub(crate) mod named;
 
 use std::os::fd::OwnedFd;

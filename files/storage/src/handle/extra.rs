@@ -3,7 +3,7 @@
 
 use super::Handle;
 use crate::base::error::{Error, Result};
-use crate::volume::cache::layouts::Bundled;
+use crate::volume::cache::item::Bundled;
 use crate::volume::metadata::large_attributes::{self, marked_name};
 use crate::volume::metadata::records::{EXTRA_BYTES_MAX, Extra};
 use crate::volume::metadata::stored::NO_MAKER;
@@ -28,10 +28,7 @@ impl Handle {
 
     /// Keeps a security descriptor with a file that was just made.
     pub(crate) fn set_first_descriptor(&self, bytes: &[u8]) -> Result<()> {
-        match bytes {
-            [] => Ok(()),
-            bytes => self.keep(Extra::SecurityDescriptor, bytes),
-        }
+        if bytes.is_empty() { Ok(()) } else { self.keep(Extra::SecurityDescriptor, bytes) }
     }
 
     /// Keeps these bytes with the file, in place of those that were; no bytes are nothing.

@@ -1,4 +1,5 @@
-//! Brings an open file to the disk. Its names are [synced apart](crate::names::flush).
+//! Brings an open file to the disk. The floor above [syncs its
+//! names](crate::Handle::flush_with_names).
 
 use std::fs::File;
 use std::sync::atomic::Ordering;
@@ -20,11 +21,6 @@ impl Handle {
         let file = self.stream_or_file();
         let sync = || self.check_write_back(file, sys::sync_data(file));
         self.late_errors.sync_data(sync).inspect_err(|error| self.note_failed_write_back(*error))
-    }
-
-    /// The named stream if this handle has one, and otherwise the file or folder.
-    fn stream_or_file(&self) -> &File {
-        self.stream.as_ref().map_or(&*self.file, |stream| &stream.file)
     }
 
     /// Returns once the data and the attributes are on the disk.

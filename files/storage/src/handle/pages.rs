@@ -99,12 +99,13 @@ impl Handle {
     }
 
     fn drop_pages(&self) -> Result<()> {
-        let file = self.file_with_data();
+        let file = self.stream_or_file();
         file.stop_read_ahead()?;
         if Mutation::KeepsCachedPages.is_on() { Ok(()) } else { mount::drop_pages_without_read_ahead(file) }
     }
 
-    pub(crate) fn file_with_data(&self) -> &HostFile {
+    /// The named stream if this handle has one, and otherwise the file or folder.
+    pub(crate) fn stream_or_file(&self) -> &HostFile {
         self.stream.as_ref().map_or(&self.file, |stream| &stream.file)
     }
 }

@@ -40,6 +40,13 @@ impl Mount {
         self.entry_as_mount_has_it(directory, name)
     }
 
+    /// Has the kernel ask about a name again, if this mount caches names.
+    pub(crate) fn refresh_name(&self, directory: impl AsFd, name: &Name) {
+        if self.caches().names != Cache::Coherent {
+            look_up_again(directory, name);
+        }
+    }
+
     /// The attributes of an entry, as far as the mount's caches know it.
     pub(crate) fn entry_as_mount_has_it(&self, directory: impl AsFd, name: &Name) -> Result<Statx> {
         // On `ceph-fuse` each lookup reaches the daemon, and its reply has the attributes.

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use rustix::io::Errno;
 use sha2::Digest;
 
-use super::folder::{open_directory, open_private};
+use super::folder::{open_directory, open_if_there, open_private};
 use crate::base::error::Result;
 use crate::base::formats::record::Record;
 use crate::base::sys::{self, AtFlags, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
@@ -36,11 +36,8 @@ pub(crate) fn directory(parent: impl AsFd, name: &str) -> Result<OwnedFd> {
 
 /// Opens the hidden directory and that of the streams, without making them. None if the folder was never a share.
 pub(crate) fn existing(root: impl AsFd) -> Result<Option<(OwnedFd, OwnedFd)>> {
-    match open_directory(root, HIDDEN).and_then(|hidden| Ok((open_directory(&hidden, STREAMS)?, hidden))) {
-        Ok((streams, hidden)) => Ok(Some((hidden, streams))),
-        Err(Errno::NOENT) => Ok(None),
-        Err(errno) => Err(errno.into()),
-    }
+    let Some(hidden) = open_if_there(root, HIDDEN)? else { return Ok(None) };
+    Ok(open_if_there(&hidden, STREAMS)?.map(|streams| (hidden, streams)))
 }
 
 /// Whether a folder below the top of the share has a hidden directory that a server has made. It has if it is the top of another share, or a copy of one

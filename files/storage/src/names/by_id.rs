@@ -1,14 +1,15 @@
 //! Finds a file by its id, for the file handles of NFS. The host finds files only by their paths.
 //!
 //! `.tenure/places/XX/ID` is a symbolic link with the text `FOLDER/INODE/NAME`, for each folder whose id a client has been given. Other files have
-//! [compact records](super::file_places), or such a link from an older version. A record is only a hint: the node checks the
+//! [compact records](file_places), or such a link from an older version. A record is only a hint: the node checks the
 //! id of what it finds. If a program on the host has renamed the file, the node searches the volume for the inode number.
 
 mod file_places;
-mod search;
 
+use std::collections::VecDeque;
+use std::rc::Rc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use lease::FileId;
 use rustix::io::Errno;
@@ -24,12 +25,14 @@ use crate::base::location::Location;
 use crate::base::name::Name;
 use crate::base::path::SmbPath;
 use crate::base::stat::{Kind, time_of};
-use crate::base::sys::{self, AtFlags, readlinkat, renameat, symlinkat, unlinkat};
+use crate::base::sys::{self, AtFlags, FileType, readlinkat, renameat, symlinkat, unlinkat};
+use crate::base::threads::Threads;
 use crate::handle::Handle;
 use crate::mount::entries::look_up_again;
 use crate::mount::folder::{open_directory, remove_if_there};
 use crate::mount::hidden_folder;
 use crate::volume::Volume;
+use crate::volume::cache::budget::cache_bytes;
 use crate::volume::places::{IndexEntry, Place};
 
 pub(super) const PLACES: &str = "places";
@@ -39,6 +42,12 @@ const DEPTH_MAX: usize = 2048;
 const RENEWED_AFTER: Duration = Duration::from_hours(24);
 /// The links that the node checks in one sweep.
 const SWEPT_MAX: usize = 4096;
+
+/// How long the node searches for a file whose record is wrong.
+const SEARCH_FOR: Duration = Duration::from_secs(5);
+
+/// A search queues at most `cache_bytes()` divided by this many folders, and skips the rest.
+const CACHE_BYTES_PER_FOLDER: usize = 512;
 
 impl IndexEntry {
     fn encode(&self) -> Vec<u8> {
@@ -291,6 +300,53 @@ impl Volume {
             }
         }
         Ok(())
+    }
+
+    /// Looks at the entries with this inode number: first below the folder `near`, and then below each folder above it.
+    ///
+    /// A file that has lost one of its hard links mostly has another close by.
+    pub(super) fn search(&self, id: FileId, inode: u64, near: SmbPath) -> Result<Option<(SmbPath, Object)>> {
+        let (until, mut searched) = (Instant::now() + SEARCH_FOR, None);
+        for top in std::iter::successors(Some(near), SmbPath::parent) {
+            if let Some(found) = self.search_below((id, inode), &top, searched.as_ref(), until)? {
+                return Ok(Some(found));
+            }
+            searched = Some(top);
+        }
+        Ok(None)
+    }
+
+    fn search_below(
+        &self,
+        (id, inode): (FileId, u64),
+        top: &SmbPath,
+        searched: Option<&SmbPath>,
+        until: Instant,
+    ) -> Result<Option<(SmbPath, Object)>> {
+        let mut folders = VecDeque::from([(Rc::new(top.clone()), None)]);
+        while let Some((above, name)) = folders.pop_front().filter(|_| Instant::now() < until) {
+            Threads::refuse_superseded_job()?;
+            // Waiting folders share their parent's path, because a path can have 2,000 names.
+            let path = name.map_or_else(|| Rc::clone(&above), |name| Rc::new(above.join(&name)));
+            let folder = match self.walk(path.names(), false, |_| Ok(())) {
+                Err(Error::PathNotFound | Error::AccessDenied) => continue,
+                walked => walked?.folder,
+            };
+            for entry in sys::list(&folder)? {
+                let entry = entry?;
+                let Some(name) = Name::of_host(entry.file_name(), Name::file) else { continue };
+                if entry.ino() == inode
+                    && let Some(found) = if_there(self.open_exact(&path.join(&name)))?.filter(|found| found.id() == id)
+                {
+                    return Ok(Some((path.join(&name), found)));
+                }
+                let may_be_folder = matches!(entry.file_type(), FileType::Directory | FileType::Unknown);
+                if may_be_folder && folders.len() < cache_bytes() / CACHE_BYTES_PER_FOLDER && searched != Some(&path.join(&name)) {
+                    folders.push_back((Rc::clone(&path), Some(name)));
+                }
+            }
+        }
+        Ok(None)
     }
 }
 

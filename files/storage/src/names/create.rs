@@ -3,8 +3,7 @@
 use rustix::io::Errno;
 use rustix::process::{Gid, getegid, geteuid, getgroups};
 
-use super::changing::Changing;
-use super::directory::Directory;
+use super::directory::{Changing, Directory};
 use super::named::Announce;
 use super::walk::NameInFolder;
 use crate::base::attributes::Attributes;

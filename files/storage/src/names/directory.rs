@@ -1,4 +1,5 @@
-//! One directory of the host, and how an entry of it is found.
+//! One directory of the host: how an entry of it is found, and how a change of its names keeps the
+//! node's caches right.
 
 use std::ffi::CStr;
 use std::fs::File;
@@ -8,7 +9,6 @@ use std::sync::Arc;
 use lease::FileId;
 use rustix::io::Errno;
 
-use super::changing::Changing;
 use crate::base::error::{Error, Result, if_found};
 use crate::base::identity::{self, Inode};
 use crate::base::mutation::Mutation;
@@ -24,8 +24,8 @@ use crate::volume::Volume;
 use crate::volume::cache::OpenFile;
 use crate::volume::cache::cached_names::{CachedName, OpenFolder};
 use crate::volume::cache::item::Item;
-use crate::volume::cache::name_cache::{ENTRIES_MIN, Presence};
-use crate::volume::locks::Guarded;
+use crate::volume::cache::name_cache::{ENTRIES_MIN, OwnChange, Presence};
+use crate::volume::locks::{Exclusive, Guarded};
 
 /// An open directory of the host.
 #[derive(Debug)]
@@ -377,5 +377,48 @@ impl Directory {
             .min()
             .filter(|first| found.iter().all(|other| lease::case::same(&other.host_text(), &first.host_text())))
             .cloned())
+    }
+}
+
+/// A change to the names of a folder, under the lock that keeps other servers from changing them.
+pub(crate) struct Changing<'a> {
+    directory: &'a Directory,
+    remembered: Option<OwnChange>,
+    held: Exclusive<'a>,
+    /// The cached names have been brought up to date.
+    is_noted: bool,
+}
+
+impl<'a> Changing<'a> {
+    /// Begins a change to a folder whose lock the caller has got.
+    pub(crate) fn begin(directory: &'a Directory, held: Exclusive<'a>) -> Changing<'a> {
+        let remembered = directory.volume().memory().name_cache.begin_change(&directory.fd, directory.id);
+        Changing { directory, remembered, held, is_noted: false }
+    }
+
+    /// Ends a change that has succeeded, and that the directory has noted. After any other end, the node forgets the names that it has cached.
+    pub(crate) fn finish(mut self) {
+        self.is_noted = true;
+    }
+
+    /// True if this change goes on although another holder still has the folder's lock.
+    pub(crate) fn is_contended(&self) -> bool {
+        self.held.is_contended()
+    }
+
+    /// See [`Exclusive::confirm`].
+    pub(crate) fn confirm(&self) -> Result<()> {
+        self.held.confirm()
+    }
+}
+
+impl Drop for Changing<'_> {
+    fn drop(&mut self) {
+        if !self.is_noted {
+            self.directory.forget_names();
+        }
+        if let Some(remembered) = self.remembered.take() {
+            remembered.end(&self.directory.fd);
+        }
     }
 }

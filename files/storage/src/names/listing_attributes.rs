@@ -15,7 +15,7 @@ use crate::base::sys::{FileType, Statx};
 use crate::base::threads::generation::Generation;
 use crate::base::threads::{CommonThread, Threads};
 use crate::handle::Handle;
-use crate::mount::{Cache, entries};
+use crate::mount::Cache;
 use crate::volume::Volume;
 use crate::volume::cluster::Term;
 
@@ -79,9 +79,7 @@ impl Listed {
         if is_unchanged && let Some(entry) = self.look_at_by_name(folder, cache) {
             return Ok(Some(entry));
         }
-        if caches.names != Cache::Coherent {
-            entries::look_up_again(&folder.file, name);
-        }
+        volume.mount().refresh_name(&folder.file, name);
         let found = identity::facts_at(&folder.file, name).and_then(|facts| {
             if shows_specials && kind_of(&facts).is_err() {
                 let special = Special::of_entry(&folder.as_directory()?, &[], name, &facts)?;

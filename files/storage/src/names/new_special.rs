@@ -1,8 +1,7 @@
 //! Makes symbolic links, pipes, sockets and devices.
 
-use super::changing::Changing;
 use super::create::no_parent;
-use super::directory::Directory;
+use super::directory::{Changing, Directory};
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
 use super::object::Object;
 use super::open::OpenMode;

@@ -7,9 +7,8 @@ use std::sync::atomic::Ordering;
 use lease::FileId;
 use rustix::io::Errno;
 
-use super::changing::Changing;
 use super::create::no_parent;
-use super::directory::Directory;
+use super::directory::{Changing, Directory};
 use super::location::until_not_moved;
 use super::named::{ChangedFolders, Link, Named, Permit, permitted};
 use super::remove::Unlinked;

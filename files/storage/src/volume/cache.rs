@@ -5,7 +5,6 @@
 pub(crate) mod budget;
 pub(crate) mod cached_names;
 pub(crate) mod item;
-pub(crate) mod layouts;
 pub(crate) mod name_cache;
 pub(crate) mod read_ahead;
 mod settled_pages;

@@ -59,7 +59,7 @@ pub(crate) struct Place {
     /// Zero for a file that was deleted.
     pub(crate) folder: FileId,
     pub(crate) inode: u64,
-    /// See [`name_hash`].
+    /// A hash of the file's name.
     pub(crate) name: u64,
 }
 
@@ -78,7 +78,7 @@ pub(crate) struct Journal {
     pub(crate) name: String,
     pub(crate) bytes: u64,
     pub(crate) begun: Instant,
-    /// On CephFS the journal stays open between appends. [`Volume::close_journal_of_places`] closes it.
+    /// On CephFS the journal stays open between appends. The upkeep of the caches closes it.
     pub(crate) file: Option<File>,
     /// The records that were written through `file`. Its close may still report them as lost.
     pub(crate) unconfirmed: Vec<Place>,

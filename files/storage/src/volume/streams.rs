@@ -15,7 +15,7 @@ use crate::base::stat::{Found, Kind, Stat};
 use crate::base::sys::{self, AtFlags, FileType, Gid, Statx, Uid, renameat, unlinkat};
 use crate::mount::folder::{find_with, names, open_if_there, path_of, scan, sync_folder};
 use crate::mount::open_entry::{self, OpenEntry};
-use crate::mount::{self, Cache, Mount, entries, hidden_folder};
+use crate::mount::{self, Mount, hidden_folder};
 
 /// Named streams that a file has at most: what a client may list at once stays within one answer.
 pub const STREAMS_PER_FILE_MAX: usize = 512;
@@ -41,9 +41,7 @@ impl Volume {
 
     /// Opens a stream that a listing or a lookup has just found, and returns its current attributes.
     pub(crate) fn look_at_stream(&self, directory: &OwnedFd, name: &Name) -> Result<(OwnedFd, Statx)> {
-        if self.mount().caches().names != Cache::Coherent {
-            entries::look_up_again(directory, name);
-        }
+        self.mount().refresh_name(directory, name);
         let stream = open_entry::open_entry(directory, name, FileType::RegularFile, self.mount().refreshes_by_writing())?.fd;
         let facts = self.mount().refresh(&stream)?;
         Ok((stream, facts))
@@ -94,11 +92,9 @@ impl Volume {
         if self.is_bare() {
             return Ok(None);
         }
-        let name = id.to_string();
-        if self.mount().caches().names != Cache::Coherent {
-            entries::look_up_again(self.streams(), &Name::file(&name)?);
-        }
-        open_if_there(self.streams(), name)
+        let name = Name::file(&id.to_string())?;
+        self.mount().refresh_name(self.streams(), &name);
+        open_if_there(self.streams(), name.on_host())
     }
 
     /// False if the file has never had a stream.

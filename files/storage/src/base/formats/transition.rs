@@ -62,7 +62,7 @@ fn outline_of(rights: &UnixRights) -> [u8; 8] {
     xxh3_64(&[owners.as_flattened(), &access.encode(), &rights.default.encode()].concat()).to_le_bytes()
 }
 
-/// The outlines through which [`Handle::apply`] takes a file.
+/// The outlines through which `Handle::apply` takes a file.
 pub(crate) fn steps_of(before: &UnixRights, change: &UnixChange) -> Vec<[u8; 8]> {
     let mut ways = vec![before.clone()];
     let mut steps = Vec::new();

@@ -1,6 +1,17 @@
 //! The formats of Samba's modules `fruit` and `catia`: AppleDouble and Finder info.
 
+use std::ffi::OsStr;
+use std::fs::File;
 use std::ops::Range;
+
+use rustix::io::Errno;
+
+use super::CONVERTED_XATTR;
+use crate::base::error::Result;
+use crate::base::identity;
+use crate::base::sys::{self, FileType, Mode, OFlags, openat};
+use crate::mount::xattr;
+use crate::names::directory::Directory;
 
 pub(super) const FORK_STREAM: &str = "AFP_Resource";
 pub(super) const INFO_STREAM: &str = "AFP_AfpInfo";
@@ -45,4 +56,33 @@ pub(super) fn netatalk_attribute(stream: &[u8]) -> Option<Vec<u8>> {
     let mut bytes = header(&[[[4, 154, 0], [8, 354, 16], [FINDER_INFO, 122, 32], [14, 370, 4]], private].concat(), [0; 16], 402);
     bytes.get_mut(122..154)?.copy_from_slice(stream.get(16..48)?);
     Some(bytes)
+}
+
+/// The entry that has the name `._NAME`.
+pub(super) enum ForkFile {
+    Missing,
+    /// A user's own entry, which no conversion may replace or delete.
+    Ordinary,
+    AppleDouble {
+        file: File,
+        fork: Range<u64>,
+        is_converted: bool,
+    },
+}
+
+impl ForkFile {
+    pub(crate) fn at(folder: &Directory, name: &OsStr) -> Result<ForkFile> {
+        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+        let file = match openat(folder, name, flags, Mode::empty()) {
+            Err(Errno::NOENT | Errno::NAMETOOLONG) => return Ok(ForkFile::Missing),
+            Err(Errno::LOOP | Errno::NXIO) => return Ok(ForkFile::Ordinary),
+            opened => File::from(opened?),
+        };
+        let mut header = Vec::new();
+        if identity::file_type(&identity::facts(&file)?) == FileType::RegularFile {
+            sys::read_up_to(&file, 1024, &mut header)?;
+        }
+        let Some(fork) = entry(&header, FORK) else { return Ok(ForkFile::Ordinary) };
+        Ok(ForkFile::AppleDouble { is_converted: xattr::Names::of(&file)?.has(CONVERTED_XATTR), file, fork })
+    }
 }

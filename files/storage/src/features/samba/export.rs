@@ -5,9 +5,9 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 
-use super::fork_file::ForkFile;
+use super::apple::{self, ForkFile};
 use super::walk::{Visited, keeping_time};
-use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, apple};
+use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR};
 use crate::base::error::{Error, Result};
 use crate::base::formats::record::RECORD_XATTR;
 use crate::base::formats::{dosattrib, ntacl};
@@ -16,7 +16,7 @@ use crate::base::sys::{self, AtFlags, Gid, Mode, OFlags, Uid, fchmod, fchown, op
 use crate::base::{identity, spelling};
 use crate::handle::Handle;
 use crate::mount::{self, hidden_folder, xattr};
-use crate::volume::cache::layouts::Bundled;
+use crate::volume::cache::item::Bundled;
 
 /// The most bytes that an attribute has on Linux.
 const STREAM_BYTES_MAX: u64 = 64 << 10;

@@ -4,9 +4,9 @@ use std::ffi::OsString;
 use std::io::{Read, Seek as _, SeekFrom};
 use std::os::unix::ffi::OsStrExt as _;
 
-use super::fork_file::ForkFile;
+use super::apple::{self, ForkFile};
 use super::walk::Visited;
-use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR, apple};
+use super::{CONVERTED_XATTR, ClientAttribute, Formats, STREAM_XATTR};
 use crate::base::error::{Error, Result};
 use crate::base::name::Name;
 use crate::base::{spelling, sys};

@@ -26,7 +26,7 @@ use crate::base::sys::{self, Mode, OFlags, openat, renameat};
 use crate::mount::folder::{open_directory, open_if_there, open_private, remove_if_there, sync_folder, texts_of};
 use crate::mount::{self, hidden_folder};
 use crate::volume::Volume;
-use crate::volume::places::{FilePlaces, Journal, Place};
+use crate::volume::places::{Journal, Place};
 
 const FOLDER: &str = "places/files";
 const RECORD_BYTES: u64 = 56;
@@ -117,18 +117,14 @@ fn merge(mut inputs: Vec<Box<dyn Read + '_>>, out: &mut impl Write, has_all_runs
 }
 
 impl Volume {
-    fn file_places(&self) -> &FilePlaces {
-        &self.memory().handle_index.files
-    }
-
     /// Other nodes find the record after [`save_places`](Volume::save_places).
     pub(super) fn add_place(&self, place: Place) {
-        self.file_places().unsaved.lock().push(place);
+        self.memory().handle_index.files.unsaved.lock().push(place);
     }
 
     /// Writes the records that [`Handle::note_place`](crate::Handle::note_place) has left in memory.
     pub fn save_places(&self) -> Result<()> {
-        let own = self.file_places();
+        let own = &self.memory().handle_index.files;
         let mut journal = own.journal.lock();
         let places = std::mem::take(&mut *own.unsaved.lock());
         if places.is_empty() {
@@ -163,7 +159,7 @@ impl Volume {
 
     /// False also while another thread writes to the journal.
     pub(crate) fn has_open_journal_of_places(&self) -> bool {
-        let journal = self.file_places().journal.try_lock();
+        let journal = self.memory().handle_index.files.journal.try_lock();
         journal.is_some_and(|journal| journal.as_ref().is_some_and(|journal| journal.file.is_some()))
     }
 
@@ -174,7 +170,7 @@ impl Volume {
         }
         let volume = self.clone();
         self.threads().run_beside(move || {
-            if let Some(journal) = volume.file_places().journal.lock().as_mut() {
+            if let Some(journal) = volume.memory().handle_index.files.journal.lock().as_mut() {
                 volume.close_journal(journal);
             }
         });
@@ -185,7 +181,7 @@ impl Volume {
         let unconfirmed = std::mem::take(&mut journal.unconfirmed);
         if let Some(Err(error)) = journal.file.take().map(mount::close) {
             tracing::warn!(%error, "cannot store the records of NFS file handles; the node tries again with the next record");
-            self.file_places().unsaved.lock().extend(unconfirmed);
+            self.memory().handle_index.files.unsaved.lock().extend(unconfirmed);
         }
     }
 
@@ -194,7 +190,7 @@ impl Volume {
         let bytes: Vec<u8> = places.iter().flat_map(Place::encode).collect();
         if let Err(error) = sys::write_all_at(&file, &bytes, journal.bytes) {
             // The error may be that of an earlier write.
-            self.file_places().unsaved.lock().append(&mut journal.unconfirmed);
+            self.memory().handle_index.files.unsaved.lock().append(&mut journal.unconfirmed);
             return Err(error.into());
         }
         if self.mount().is_only_ceph() && self.cluster().is_some() {
@@ -256,11 +252,12 @@ impl Volume {
                 tracing::warn!(%error, "cannot tidy the records of NFS file handles; they take more room");
             }
         }
-        self.file_places().is_merging.store(false, Ordering::Release);
+        self.memory().handle_index.files.is_merging.store(false, Ordering::Release);
     }
 
     fn merge_places(&self) -> Result<()> {
-        let (folder, own) = (open_directory(self.hidden(), FOLDER)?, std::mem::take(&mut *self.file_places().finished.lock()));
+        let (folder, own) =
+            (open_directory(self.hidden(), FOLDER)?, std::mem::take(&mut *self.memory().handle_index.files.finished.lock()));
         let (mut merged, mut places, mut runs) = (Vec::new(), Vec::new(), Vec::new());
         for name in texts_of(sys::list(&folder)?)? {
             match name.split('-').next() {

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use lease::FileId;
@@ -10,12 +11,12 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::budget::Reservation;
 use super::cached_names::CachedNames;
-use super::layouts::KnownLayouts;
 use super::read_ahead::Windows;
 use super::settled_pages::SettledPages;
 use crate::base::error::Result;
+use crate::base::formats::bundle::Bundle;
 use crate::base::formats::record::Record;
-use crate::base::identity;
+use crate::base::identity::{self, index_number};
 use crate::base::sys::Statx;
 use crate::mount::Cache;
 use crate::volume::cluster::Term;
@@ -158,5 +159,49 @@ impl Facts {
     #[expect(clippy::option_option, reason = "the node may know that the file has no record")]
     pub(crate) fn current_record(&self, cache: Cache) -> Option<Option<Record>> {
         self.record.filter(|_| self.refreshed >= cache)
+    }
+}
+
+/// How much of a file's metadata is in its bundle. Each variant includes those before it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Bundled {
+    Nothing,
+    RecordAndMaker,
+    Descriptor,
+}
+
+/// Remembers [`Bundled`] for some recently used files, so that the node does not look for a bundle
+/// before each read of a separate attribute. No node ever moves anything into a bundle.
+///
+/// Each slot has a hash of the file's id in its upper bits, and the variant in its lower two.
+#[derive(Debug)]
+pub(crate) struct KnownLayouts([AtomicU64; 256]);
+
+impl Default for KnownLayouts {
+    fn default() -> KnownLayouts {
+        KnownLayouts([const { AtomicU64::new(Bundled::Descriptor as u64) }; 256])
+    }
+}
+
+impl KnownLayouts {
+    fn slot(&self, id: FileId) -> (&AtomicU64, u64) {
+        let hash = index_number(id);
+        (&self.0[usize::from(hash.to_le_bytes()[0])], hash & !3)
+    }
+
+    pub(crate) fn note(&self, id: FileId, bundle: Option<&Bundle>) {
+        let bundled = match bundle {
+            None => Bundled::Nothing,
+            Some(Bundle { descriptor: None, .. }) => Bundled::RecordAndMaker,
+            Some(_) => Bundled::Descriptor,
+        };
+        let (slot, hash) = self.slot(id);
+        slot.store(hash | bundled as u64, Ordering::Relaxed);
+    }
+
+    pub(crate) fn lacks(&self, id: FileId, part: Bundled) -> bool {
+        let (slot, hash) = self.slot(id);
+        let known = slot.load(Ordering::Relaxed);
+        known & !3 == hash && known & 3 < part as u64
     }
 }

@@ -9,7 +9,7 @@ use lease::FileId;
 use crate::base::error::Result;
 use crate::base::name::Name;
 use crate::mount::folder::{open_if_there, remove_if_there};
-use crate::mount::{Cache, entries, hidden_folder};
+use crate::mount::hidden_folder;
 use crate::volume::Volume;
 
 const FOLDER: &str = "owners";
@@ -33,15 +33,10 @@ impl Volume {
         if self.is_bare() {
             return Ok(None);
         }
-        let may_be_stale = self.mount().caches().names != Cache::Coherent;
-        if may_be_stale {
-            entries::look_up_again(self.hidden(), &Name::file(FOLDER)?);
-        }
+        self.mount().refresh_name(self.hidden(), &Name::file(FOLDER)?);
         let Some(folder) = open_if_there(self.hidden(), FOLDER)? else { return Ok(None) };
         let name = id.to_string();
-        if may_be_stale {
-            entries::look_up_again(&folder, &Name::file(&name)?);
-        }
+        self.mount().refresh_name(&folder, &Name::file(&name)?);
         let Some(bytes) = hidden_folder::read(&folder, &name)? else { return Ok(None) };
         let (&[uid, gid, mode], []) = bytes.as_chunks::<4>() else { return Ok(Some(CLOSED)) };
         let [uid, gid, mode] = [uid, gid, mode].map(u32::from_le_bytes);

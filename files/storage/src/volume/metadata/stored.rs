@@ -19,7 +19,7 @@ use crate::base::stat::{Kind, Stat};
 use crate::base::sys::{Statx, XattrFlags};
 use crate::mount::folder::open_root;
 use crate::mount::{is_read_only, xattr};
-use crate::volume::cache::layouts::Bundled;
+use crate::volume::cache::item::Bundled;
 use crate::volume::{HostView, Volume};
 
 /// This value of `user.tenure.maker` says that the maker in a file's bundle no longer counts. A change

@@ -1,7 +1,14 @@
-//! The change time and the access time of a handle whose client has set or frozen them (MS-FSA 2.1.5.15.2).
+//! The times of an open file: those that a client sets or freezes (MS-FSA 2.1.5.15.2), and those
+//! that a cluster file system fails to move.
 //!
-//! The host moves its change time with each change, and nobody can set it. So the file's record says which time clients see.
+//! The host moves its change time with each change, and nobody can set it. So the file's record
+//! says which time clients see.
+//!
+//! Clients check their caches by the times. But GlusterFS keeps the change time when a program sets
+//! an extended attribute or an ACL, or calls fallocate(2). It keeps the time of the last write too
+//! when a program punches a hole. So the node moves them itself.
 
+use std::fs::File;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
@@ -11,8 +18,9 @@ use rustix::io::Errno;
 use super::Handle;
 use crate::base::error::Result;
 use crate::base::formats::record::{SETTING_LASTS, filetime};
-use crate::base::stat::{NOW, timespec};
-use crate::base::sys::{OFlags, Timestamps, fcntl_getfl, fcntl_setfl, futimens};
+use crate::base::identity;
+use crate::base::stat::{Kind, NOW, Times, time_of, timespec};
+use crate::base::sys::{OFlags, Timestamps, fchown, fcntl_getfl, fcntl_setfl, futimens};
 
 /// The times that changes through one handle leave alone (MS-FSA 2.1.1.6).
 #[derive(Debug, Default)]
@@ -117,5 +125,66 @@ impl Handle {
             Ok(()) | Err(Errno::PERM) => Ok(()),
             Err(errno) => Err(errno.into()),
         }
+    }
+
+    /// Sets times (MS-FSA 2.1.5.15.2). Later changes through this handle leave a change time that was set as it is.
+    pub fn set_times(&self, times: Times) -> Result<()> {
+        if let Some(created) = times.created {
+            self.change_record(|record| record.created = Some(created))?;
+        }
+        if times.accessed.is_some() || times.written.is_some() {
+            let stamps = Timestamps { last_access: timespec(times.accessed), last_modification: timespec(times.written) };
+            futimens(&self.file, &stamps)?;
+        }
+        if let Some(written) = times.written {
+            self.keep_written(true);
+            if self.kind == Kind::Directory {
+                self.volume.mount().note_folder_time(&self.file, written)?;
+            }
+        }
+        if let Some(changed) = times.changed {
+            // Last: it is kept with the moment at which it was set.
+            self.change_record(|record| record.changed = Some((changed, SystemTime::now())))?;
+            self.keep_change_time(changed);
+        }
+        Ok(())
+    }
+
+    /// Whether what is written through this handle from now on leaves the time of the last write as it is (MS-FSA 2.1.5.15.2).
+    pub fn keep_written(&self, keep: bool) {
+        self.keeps_written.store(keep, Ordering::Relaxed);
+    }
+
+    fn may_miss_times(&self) -> bool {
+        self.volume.mount().is_remote() && !self.volume.mount().is_only_ceph()
+    }
+
+    /// Changes metadata, and moves the host's change time if the change has not done so.
+    pub fn with_new_change_time(&self, change: impl FnOnce(&Handle) -> Result<()>) -> Result<()> {
+        let begun = SystemTime::now();
+        change(self)?;
+        if !self.may_miss_times() {
+            return Ok(());
+        }
+        let facts = identity::facts(&self.file)?;
+        if time_of(facts.stx_ctime) >= begun {
+            return Ok(());
+        }
+        let same = Timestamps { last_access: timespec(Some(time_of(facts.stx_atime))), last_modification: timespec(None) };
+        match futimens(&self.file, &same) {
+            // Any user may make this call. It comes second, because it takes a setuid bit away.
+            Err(Errno::PERM) => Ok(fchown(&self.file, None, None)?),
+            set => Ok(set?),
+        }
+    }
+
+    /// Moves the times of a file after fallocate(2) has changed its data.
+    pub(crate) fn note_fallocate(&self, file: &File) -> Result<()> {
+        if !self.may_miss_times() {
+            return Ok(());
+        }
+        // A user who may write the file can set only both times together.
+
+        Ok(futimens(file, &Timestamps { last_access: NOW, last_modification: NOW })?)
     }
 }
