@@ -13,7 +13,7 @@ pub(crate) mod streams;
 mod times;
 
 use std::fs::File;
-use std::os::fd::{AsFd, AsFd as _};
+use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 

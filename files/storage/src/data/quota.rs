@@ -27,7 +27,7 @@ pub struct Quota {
 }
 
 /// A folder with a quota of CephFS, or the top of a project of ext4 or XFS.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct LimitedFolder {
     size_bytes: u64,
     /// The bytes that the file system counts.
@@ -51,17 +51,20 @@ const CEPH_QUOTA: &str = "ceph.quota.max_bytes";
 const BUNDLES: [&str; 3] = [".sparsebundle", ".backupbundle", ".incomplete"];
 
 /// The limit and the used bytes of a folder of CephFS, if it has a quota.
-fn of_ceph(folder: &OwnedFd) -> Result<Option<(u64, u64)>> {
-    let Some(limit) = number(folder, CEPH_QUOTA)?.filter(|bytes| *bytes > 0) else { return Ok(None) };
-    Ok(Some((limit, number(folder, CEPH_USED)?.unwrap_or_default())))
+fn of_ceph(folder: &OwnedFd) -> Result<Option<LimitedFolder>> {
+    let Some(size_bytes) = number(folder, CEPH_QUOTA)?.filter(|bytes| *bytes > 0) else { return Ok(None) };
+    let used_bytes = number(folder, CEPH_USED)?.unwrap_or_default();
+    Ok(Some(LimitedFolder { size_bytes, used_bytes, ..LimitedFolder::default() }))
 }
 
 /// The limit and the used bytes of a project, if this folder is its top. statfs(2) reports them in place of the file system's.
-fn of_project(folder: &OwnedFd, above: &OwnedFd) -> Result<Option<(u64, u64)>> {
+fn of_project(folder: &OwnedFd, above: &OwnedFd) -> Result<Option<LimitedFolder>> {
     let Space { unit_bytes, total_units, available_units, .. } = Space::of(folder)?;
-    let bytes = |units: u64| units.saturating_mul(unit_bytes);
-    let is_top = total_units != Space::of(above)?.total_units;
-    Ok(is_top.then(|| (bytes(total_units), bytes(total_units.saturating_sub(available_units)))))
+    if total_units == Space::of(above)?.total_units {
+        return Ok(None);
+    }
+    let used_bytes = total_units.saturating_sub(available_units).saturating_mul(unit_bytes);
+    Ok(Some(LimitedFolder { size_bytes: total_units.saturating_mul(unit_bytes), used_bytes, ..LimitedFolder::default() }))
 }
 
 impl Handle {
@@ -123,10 +126,10 @@ impl Handle {
                 Err(Error::AccessDenied | Error::NotFound) => here.try_clone()?,
                 above => above?,
             };
-            if let Some((size_bytes, used_bytes)) = if is_ceph { of_ceph(&here)? } else { of_project(&here, &above)? } {
+            if let Some(folder) = if is_ceph { of_ceph(&here)? } else { of_project(&here, &above)? } {
                 let id = is_below_root.then(|| self.volume.id_of(&here, &facts)).transpose()?;
                 let charged_bytes = id.map_or(Ok(0), |id| self.volume.charged_to(id))?;
-                limited.push(LimitedFolder { size_bytes, used_bytes, charged_bytes, id });
+                limited.push(LimitedFolder { charged_bytes, id, ..folder });
                 // A file belongs to one project at most.
                 if !is_ceph {
                     return Ok(limited);

@@ -7,7 +7,8 @@ use crate::base::error::{Error, Result};
 use crate::base::name::Name;
 use crate::base::{identity, sys};
 use crate::mount::folder::{self, open_directory, path_of};
-use crate::mount::{hidden_folder, open_entry, tree};
+use crate::mount::open_entry::{OpenEntry, open_entry};
+use crate::mount::{hidden_folder, tree};
 use crate::volume::Volume;
 use crate::volume::metadata::ids;
 
@@ -39,7 +40,7 @@ impl Volume {
 
     fn store_id_for_streams(&self, folder: impl AsFd, name: &Name) -> Result<()> {
         let kind = identity::file_type(&identity::facts_at(&folder, name)?);
-        let open_entry::OpenEntry { fd: file, facts, .. } = open_entry::open_entry(&folder, name, kind, false)?;
+        let OpenEntry { fd: file, facts, .. } = open_entry(&folder, name, kind, false)?;
         if self.computed_id_with_streams(file.as_fd(), &facts)?.is_some() {
             self.id_of(&file, &facts)?;
         }

@@ -12,7 +12,7 @@ use crate::base::name::Name;
 use crate::base::stat::{Kind, Stat};
 use crate::base::sys::{AtFlags, FileType, Gid, Mode, OFlags, Uid, fchown, openat, renameat, unlinkat};
 use crate::mount::folder::sync_folder;
-use crate::mount::open_entry::{self, OpenEntry};
+use crate::mount::open_entry::{OpenEntry, open_entry};
 use crate::mount::{Mount, hidden_folder};
 use crate::volume::locks::Guarded;
 use crate::volume::streams::{find_stream, if_usable, stream_names};
@@ -100,7 +100,7 @@ impl Handle {
     pub(crate) fn open_stream(self, name: &Name) -> Result<Handle> {
         let directory = self.volume.stream_directory(self.id)?.ok_or(Error::NotFound)?;
         let (name, _) = find_stream(self.volume.mount(), &directory, name)?.ok_or(Error::NotFound)?;
-        let opened = open_entry::open_entry(&directory, &name, FileType::RegularFile, !self.volume.is_read_only())?;
+        let opened = open_entry(&directory, &name, FileType::RegularFile, !self.volume.is_read_only())?;
         self.with_stream(opened, name)
     }
 
@@ -155,9 +155,8 @@ impl Handle {
     pub(crate) fn give_streams_to_owner(&self) -> Result<()> {
         let Some(streams) = self.volume.stream_directory(self.id)? else { return Ok(()) };
         for name in stream_names(&streams)? {
-            match open_entry::open_entry(&streams, &name?, FileType::RegularFile, false) {
-                Err(Error::NotFound) => {}
-                stream => self.give_to_owner(&stream?.fd)?,
+            if let Some(stream) = if_found(open_entry(&streams, &name?, FileType::RegularFile, false))? {
+                self.give_to_owner(&stream.fd)?;
             }
         }
         Ok(())

@@ -5,7 +5,6 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustix::io::Errno;
-use sha2::Digest;
 
 use super::folder::{open_directory, open_if_there, open_private};
 use crate::base::error::Result;

@@ -91,15 +91,11 @@ impl Place {
 /// The mounts of the file system that an open file is on.
 pub(crate) fn mounts_of(file: impl AsFd) -> Result<Vec<MountEntry>> {
     let facts = identity::facts(file)?;
-    mounts_of_device(&format!("{}:{}", facts.stx_dev_major, facts.stx_dev_minor))
+    Ok(MountTable::read()?.of_device(&format!("{}:{}", facts.stx_dev_major, facts.stx_dev_minor)))
 }
 
 pub(crate) fn all_mounts() -> Result<Vec<MountEntry>> {
     Ok(MountTable::read()?.0)
-}
-
-pub(crate) fn mounts_of_device(device: &str) -> Result<Vec<MountEntry>> {
-    Ok(MountTable::read()?.of_device(device))
 }
 
 /// All mounts of the process. It tells where two paths lead to the same files through a bind mount.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use rustix::io::Errno;
 
-use super::mount_table::{FileSystem, MountEntry, all_mounts, mounts_of_device};
+use super::mount_table::{FileSystem, MountEntry, all_mounts};
 use super::write_cache::WriteCache;
 use crate::base::error::Result;
 use crate::base::sys::{AtFlags, CWD, Mode, OFlags, StatxFlags, fgetxattr, open, statx};
@@ -65,7 +65,7 @@ impl CephMount {
 
     /// True while the kernel lists the mount. It does not call the file system.
     pub fn is_mounted(&self) -> Result<bool> {
-        Ok(mounts_of_device(&self.device)?.iter().any(|mount| mount.point == self.point))
+        Ok(all_mounts()?.iter().any(|mount| mount.device == self.device && mount.point == self.point))
     }
 
     /// True if this mount's session has no client any more, as after a reboot. `caches` are those

@@ -257,13 +257,8 @@ impl Volume {
 
     fn write_place(&self, id: FileId, kind: Kind, indexed: IndexEntry) -> Result<()> {
         if kind == Kind::File && !self.is_read_only() {
-            self.add_place(Place {
-                id,
-                written: now(),
-                folder: indexed.folder,
-                inode: indexed.inode,
-                name: name_hash(&indexed.name),
-            });
+            let name = name_hash(&indexed.name);
+            self.add_place(Place { id, written: now(), folder: indexed.folder, inode: indexed.inode, name });
             self.memory().handle_index.put(id, indexed, now());
             return Ok(());
         }
@@ -308,7 +303,7 @@ impl Volume {
     pub(super) fn search(&self, id: FileId, inode: u64, near: SmbPath) -> Result<Option<(SmbPath, Object)>> {
         let (until, mut searched) = (Instant::now() + SEARCH_FOR, None);
         for top in std::iter::successors(Some(near), SmbPath::parent) {
-            if let Some(found) = self.search_below((id, inode), &top, searched.as_ref(), until)? {
+            if let Some(found) = self.search_below(id, inode, &top, searched.as_ref(), until)? {
                 return Ok(Some(found));
             }
             searched = Some(top);
@@ -318,7 +313,8 @@ impl Volume {
 
     fn search_below(
         &self,
-        (id, inode): (FileId, u64),
+        id: FileId,
+        inode: u64,
         top: &SmbPath,
         searched: Option<&SmbPath>,
         until: Instant,

@@ -17,7 +17,7 @@ use crate::base::stat::Kind;
 use crate::base::sys::{FileType, Statx};
 use crate::handle::Handle;
 use crate::mount::folder::sync_folder;
-use crate::mount::open_entry;
+use crate::mount::open_entry::open_entry;
 use crate::volume::Volume;
 
 /// How often a file is looked for that others rename meanwhile.
@@ -256,7 +256,7 @@ impl Volume {
         if let Some((id, _)) = self.cached_inode(facts) {
             return Ok(Some(id));
         }
-        let opened = open_entry::open_entry(parent, name, identity::file_type(facts), false);
+        let opened = open_entry(parent, name, identity::file_type(facts), false);
         if_found(opened.and_then(|opened| self.id_of(&opened.fd, &opened.facts)))
     }
 }

@@ -22,7 +22,8 @@ use crate::base::sys::{AtFlags, Gid, Mode, Statx, Timestamps, Uid, chmod, chowna
 use crate::handle::Handle;
 use crate::handle::first_look::JustOpened;
 use crate::mount::folder::path_of;
-use crate::mount::{self, open_entry};
+use crate::mount::open_entry::{OpenEntry, open_entry};
+use crate::mount::{self};
 use crate::volume::Volume;
 use crate::volume::metadata::records::Extra;
 use crate::volume::metadata::special_rights::SpecialRights;
@@ -109,7 +110,7 @@ impl Volume {
             if let Some(folder) = parent.enter_found(name, &facts) {
                 return Ok(of_folder(folder));
             }
-            of_opened(open_entry::open_entry(parent, name, identity::file_type(&facts), opening.needs_write_access(self))?)
+            of_opened(open_entry(parent, name, identity::file_type(&facts), opening.needs_write_access(self))?)
         };
         unless_replaced(parent, || parent.entry(name), open)
     }
@@ -139,7 +140,7 @@ impl Volume {
     pub fn hold_special(&self, special: &Special) -> Result<Handle> {
         let link = Named::Special(special).link();
         let NameInFolder { parent, name, .. } = self.folder_of(&link)?;
-        let opened = open_entry::OpenEntry::new(open_special(&parent, name)?, false)?;
+        let opened = OpenEntry::new(open_special(&parent, name)?, false)?;
         special.check(&opened.facts)?;
         let place = Location { parent: parent.id, names: special.path.names().to_vec() };
         Ok(Handle::with_id(self.clone(), opened, special.id, Kind::File, place))

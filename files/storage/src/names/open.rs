@@ -21,7 +21,7 @@ use crate::handle::first_look::JustOpened;
 use crate::handle::host_file::HostFile;
 use crate::mount::Cache;
 use crate::mount::late_errors::LateErrors;
-use crate::mount::open_entry::{self, OpenEntry};
+use crate::mount::open_entry::{OpenEntry, open_entry};
 use crate::volume::Volume;
 use crate::volume::cache::OpenFile;
 
@@ -78,7 +78,7 @@ impl Volume {
             return Ok(Some(Found { parent: id, name: Some(name.clone()), ..target.found()? }));
         }
         let write = cache == Cache::Daemon && self.mount().refreshes_by_writing();
-        let opened = open_entry::open_entry(parent, name, identity::file_type(facts), write);
+        let opened = open_entry(parent, name, identity::file_type(facts), write);
         if_found(opened.and_then(|opened| self.examine(&opened.fd, &opened.facts, id, Some(name.clone()), cache)))
     }
 
@@ -164,7 +164,7 @@ impl Volume {
             if let Some(folder) = parent.enter_found(&name, &facts) {
                 return Ok(Handle { above: parent.descriptors.clone(), ..Handle::of_folder(self.clone(), folder, place_of(name)) });
             }
-            let opened = open_entry::open_entry(&parent, &name, identity::file_type(&facts), opening.needs_write_access(self))?;
+            let opened = open_entry(&parent, &name, identity::file_type(&facts), opening.needs_write_access(self))?;
             handle_of(name, opened)
         };
         unless_replaced(&parent, || parent.find(name)?.ok_or(Error::NotFound), open)

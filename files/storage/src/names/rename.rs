@@ -22,7 +22,7 @@ use crate::base::stat::{Kind, kind_of};
 use crate::base::sys::{AtFlags, RenameFlags, Statx, linkat, renameat, renameat_with, unlinkat};
 use crate::handle::Handle;
 use crate::handle::host_file::HostFile;
-use crate::mount::open_entry::{self, OpenEntry};
+use crate::mount::open_entry::{OpenEntry, open_entry};
 use crate::mount::{Mount, hidden_folder};
 use crate::volume::Volume;
 
@@ -241,7 +241,7 @@ impl Volume {
             return Ok(Occupant::Other(name, Replaced::Special(Box::new(special))));
         }
         let OpenEntry { fd, facts, .. } =
-            open_entry::open_entry(&target.parent, &name, identity::file_type(&facts), self.mount().refreshes_by_writing())?;
+            open_entry(&target.parent, &name, identity::file_type(&facts), self.mount().refreshes_by_writing())?;
         let kind = kind_of(&facts)?;
         if !planned.posix && [kind, entry.kind()].contains(&Kind::Directory) {
             return Err(Error::AccessDenied);

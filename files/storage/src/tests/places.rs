@@ -5,13 +5,16 @@ use std::path::Path;
 
 use lease::{FileId, VolumeId};
 
-use super::path;
-use crate::{Attributes, Error, Kind, Object, SmbPath, SpecialKind, Volume};
+use crate::{Attributes, Error, Kind, Name, Object, SmbPath, SpecialKind, Volume};
 
 fn node(top: &Path) -> Volume {
     let volume = Volume::open(top, VolumeId::new(1)).unwrap();
     volume.keep_places(true);
     volume
+}
+
+fn path(text: &str) -> SmbPath {
+    text.split('/').fold(SmbPath::default(), |path, name| path.join(&Name::exact(name.as_bytes()).unwrap()))
 }
 
 fn found_at(top: &Path, id: FileId) -> Result<SmbPath, Error> {

@@ -155,11 +155,10 @@ impl Volume {
     pub(crate) fn record(&self, file: impl AsFd, id: FileId, item: Option<&Item>) -> Result<Option<Record>> {
         let read = || self.read_record(&file, id);
         let Some(item) = item else { return read() };
-        let known = item.facts().record;
-        known.map_or_else(
-            || item.fill(|| self.sync_once(&file, item).and_then(|()| read()), |facts, record| facts.record = Some(*record)),
-            Ok,
-        )
+        if let Some(known) = item.facts().record {
+            return Ok(known);
+        }
+        item.fill(|| self.sync_once(&file, item).and_then(|()| read()), |facts, record| facts.record = Some(*record))
     }
 
     /// The security descriptor that is kept with an open file or folder, or its encoded
@@ -192,9 +191,8 @@ impl Volume {
         // CephFS shows each change of an extended attribute at once. A forced refresh would make the
         // kernel's client ask the metadata server.
         if is_synced || self.mount().coherent {
-            Ok(())
-        } else {
-            self.refresh(file, Some(item), Cache::Kernel, &LateErrors::default()).map(drop)
+            return Ok(());
         }
+        self.refresh(file, Some(item), Cache::Kernel, &LateErrors::default()).map(drop)
     }
 }

@@ -1,9 +1,8 @@
-//! What a node remembers of the places of files, so that it can [find them by their
-//! ids](crate::names::by_id).
+//! What a node remembers of the places of files, so that `names::by_id` can find them.
 
 use std::collections::{HashMap, VecDeque};
 use std::fs::File;
-use std::io::Read;
+
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 

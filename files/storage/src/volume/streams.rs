@@ -14,7 +14,7 @@ use crate::base::name::Name;
 use crate::base::stat::{Found, Kind, Stat};
 use crate::base::sys::{self, AtFlags, FileType, Gid, Statx, Uid, renameat, unlinkat};
 use crate::mount::folder::{find_with, names, open_if_there, path_of, scan, sync_folder};
-use crate::mount::open_entry::{self, OpenEntry};
+use crate::mount::open_entry::{OpenEntry, open_entry};
 use crate::mount::{self, Mount, hidden_folder};
 
 /// Named streams that a file has at most: what a client may list at once stays within one answer.
@@ -42,7 +42,7 @@ impl Volume {
     /// Opens a stream that a listing or a lookup has just found, and returns its current attributes.
     pub(crate) fn look_at_stream(&self, directory: &OwnedFd, name: &Name) -> Result<(OwnedFd, Statx)> {
         self.mount().refresh_name(directory, name);
-        let stream = open_entry::open_entry(directory, name, FileType::RegularFile, self.mount().refreshes_by_writing())?.fd;
+        let stream = open_entry(directory, name, FileType::RegularFile, self.mount().refreshes_by_writing())?.fd;
         let facts = self.mount().refresh(&stream)?;
         Ok((stream, facts))
     }
@@ -116,7 +116,7 @@ impl Volume {
         name: &Name,
         remove: impl FnOnce() -> std::result::Result<(), Errno>,
     ) -> Result<()> {
-        let stream = if_usable(open_entry::open_entry(directory, name, FileType::RegularFile, false))?;
+        let stream = if_usable(open_entry(directory, name, FileType::RegularFile, false))?;
         stream.as_ref().map_or(Ok(()), |stream| self.lower_charges(&stream.fd, 0))?;
         remove()?;
         if let Some(OpenEntry { fd: stream, facts, .. }) = stream {

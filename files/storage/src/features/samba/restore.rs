@@ -12,7 +12,8 @@ use crate::base::path::SmbPath;
 use crate::base::stat::Kind;
 use crate::base::sys::{self, FileType, Mode, OFlags};
 use crate::mount::folder::{open_below, open_directory, open_root};
-use crate::mount::{hidden_folder, open_entry};
+use crate::mount::hidden_folder;
+use crate::mount::open_entry::open_entry;
 use crate::volume::Volume;
 use crate::volume::metadata::{ids, large_attributes};
 use crate::volume::streams::stream_names;
@@ -85,8 +86,7 @@ impl Backup {
             Err(Error::NotFound | Error::NotDirectory) => return Ok(SavedStreams::default()),
             found => found?,
         };
-        let open =
-            |name: Name| Ok((name.clone(), open_entry::open_entry(&streams, &name, FileType::RegularFile, false)?.fd.into()));
+        let open = |name: Name| Ok((name.clone(), open_entry(&streams, &name, FileType::RegularFile, false)?.fd.into()));
         Ok(SavedStreams {
             streams: stream_names(&streams)?.map(|name| open(name?)).collect::<Result<_>>()?,
             attributes: large_attributes::read_all(&streams)?,

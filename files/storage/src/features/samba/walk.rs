@@ -12,7 +12,8 @@ use crate::base::stat::timespec;
 use crate::base::sys::{AtFlags, FileType, Timespec, Timestamps, futimens, renameat, statat};
 use crate::handle::Handle;
 use crate::mount::folder::{open_directory, path_of};
-use crate::mount::{open_entry, xattr};
+use crate::mount::open_entry::open_entry;
+use crate::mount::xattr;
 use crate::names::directory::Directory;
 use crate::volume::Volume;
 
@@ -100,7 +101,7 @@ impl Visited<'_> {
             return self.volume.open_file(&SmbPath::of_names(self.names.clone(), None), false);
         };
         let place = Location { parent: folder.id, names: self.names.clone() };
-        Handle::new(self.volume.clone(), open_entry::open_entry(folder, name, kind, false)?, place)
+        Handle::new(self.volume.clone(), open_entry(folder, name, kind, false)?, place)
     }
 
     /// It does not open an entry, so that a file without metadata costs one call.

@@ -42,21 +42,14 @@ impl UnixRights {
     /// The permissions without a descriptor.
     pub(crate) fn of_host(file: impl AsFd, facts: &Statx, names: &xattr::Names) -> Result<UnixRights> {
         let acl = |name| {
-            if names.has(name) {
-                Acl::decode(&xattr::get(&file, name)?.unwrap_or_default()).ok_or(Error::Unsupported)
-            } else {
-                Ok(Acl::default())
+            if !names.has(name) {
+                return Ok(Acl::default());
             }
+            Acl::decode(&xattr::get(&file, name)?.unwrap_or_default()).ok_or(Error::Unsupported)
         };
         let (access, default) = (acl(ACCESS_ACL)?, acl(DEFAULT_ACL)?);
-        Ok(UnixRights {
-            uid: facts.stx_uid,
-            gid: facts.stx_gid,
-            mode: facts.stx_mode.into(),
-            access,
-            default,
-            ..UnixRights::default()
-        })
+        let mode = facts.stx_mode.into();
+        Ok(UnixRights { uid: facts.stx_uid, gid: facts.stx_gid, mode, access, default, ..UnixRights::default() })
     }
 }
 
