@@ -5,66 +5,57 @@
 //! | step | with |
 //! | --- | --- |
 //! | list the node's shares, and compare their folders with the other nodes | [`Shares`] |
-//! | register with the lease table, start sessions, receive breaks | [`Service`], [`Notices`] |
-//! | say who asks, and how that client waits | [`Caller`], [`Waiter`] |
+//! | register with the lease table, start sessions, receive breaks | [`Shares::start_service`], [`Service`], [`Notices`] |
+//! | say who asks, and how that client waits | [`Caller`], [`Request`], [`Waiter`] |
 //! | open or create a file | [`Share::open`] |
 //! | read, write, rename, lock, list and close | [`Open`] |
 //! | reach files by their ids, with the rules of POSIX | [`posix`] |
 //!
-//! The rules are those of MS-FSA.
+//! The rules are those of MS-FSA. The crate has five floors, and each imports only from those below:
+//!
+//! | floor | job |
+//! | --- | --- |
+//! | `serving` | runs all shares of the node |
+//! | `operations` | the requests of clients |
+//! | `share` | one share: its volume, a client's view of it, and the access checks |
+//! | `table` | this node's link to the lease table |
+//! | `base` | errors, budgets, settings and change events |
+//!
+//! The crate `policy` below them has the rules that need no I/O.
 
-mod audit;
-pub mod budget;
-mod caller;
-mod config;
-mod create;
-mod error;
-mod extended;
-mod names;
-mod notify;
-mod once;
-mod open;
-pub mod posix;
-mod rate;
-mod recycle;
-mod rules;
-pub mod samba;
-mod security;
-mod service;
+mod base;
+mod operations;
+mod serving;
 mod share;
-mod shares;
-mod special;
-mod terms;
-mod traffic;
-mod unfinished;
-mod unstored;
+mod table;
 
-pub use self::terms::*;
-pub use audit::{AUDIT_TARGET, Audited};
-pub use caller::{Caller, SilentWaiter, TooManyWaiting, Waiter};
-pub use caller::{Departure, Purpose};
-pub use config::{PIPES, ShareConfig};
-pub use create::AtSpecial;
-pub use create::{Created, PosixOpen, Reconnecting, Wanted};
-pub use error::{Error, Result};
-pub use notify::{Notification, Watch};
-pub use open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, WriteAt};
-pub use rate::Rates;
-pub use recycle::Recycling;
-pub use rules::{ExportOptions, NfsSecurity, UnknownOption, UnknownSecurity};
-pub use rules::{Homes, Origin, Permissions, Protocol, ServerRules, ShareSpec, UnixRules};
-pub use security::{Explanation, KerberosUser, PlannedUsers, Standing};
-pub use service::{CONTENDED_PAUSE, Notice, Notices, OwnNode, Service};
-pub use share::{Connecting, NotConnected, Share};
-pub use shares::{
-    Busy, ClusterOpen, ClusterSession, Console, FenceOrders, LateChange, Outage, Round, is_at_or_below, is_wanted, may_chown,
-    means_user,
+pub use self::base::budget;
+pub use self::base::error::{Error, Result};
+pub use self::base::notify::{Notification, Watch};
+pub use self::base::origin::Origin;
+pub use self::base::rate::Rates;
+pub use self::base::settings::ShareSource;
+pub use self::base::terms::*;
+pub use self::base::traffic::{Fault, LATENCY_BOUNDS_MICROS, SessionTraffic, Traffic, TrafficTotals};
+pub use self::operations::audit::{AUDIT_TARGET, Audited};
+pub use self::operations::caller::{Caller, Needs, Progress, Purpose, Request, SilentWaiter, TooManyWaiting, Waiter};
+pub use self::operations::create::{AtSpecial, Created, PosixOpen, Reconnecting, Wanted};
+pub use self::operations::open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, WriteAt};
+pub use self::operations::posix;
+pub use self::operations::special::{
+    FOLDER_MARK, FolderLinks, JUNCTION_MARK, LinkFollower, LinkView, NT_TARGET, SpecialFile, ea_bytes, reparse_tag,
 };
-pub use shares::{LateClient, Member, ShareSource, Shares, Slot, Snapshotting};
-pub use special::{
-    FOLDER_MARK, FolderLinks, JUNCTION_MARK, LinkFollower, LinkView, SpecialFile, WINDOWS_TARGET, ea_bytes, reparse_tag,
+pub use self::serving::{
+    Busy, ClusterOpen, ClusterSession, Console, LateClient, Member, Notice, Notices, Outage, Round, Shares, Slot, Snapshotting,
+    is_at_or_below, is_wanted, may_chown, means_user,
+};
+pub use self::share::security::{Explanation, KerberosUser, PlannedUsers};
+pub use self::share::{Connecting, NotConnected, Share, samba};
+pub use self::table::{CONTENDED_PAUSE, FenceOrders, LateChange, OwnNode, Service};
+pub use policy::{
+    ExportOptions, Homes, NfsSecurity, PIPES, Permissions, Protocol, Recycling, ServerRules, ShareConfig, ShareSpec, Standing,
+    UnixRules, UnknownOption, UnknownSecurity,
 };
 pub use storage::{NoRoom, SnapshotFolder, Threads, without_private_characters};
+pub use table::Departure;
 pub use tenure_sdk::waits;
-pub use traffic::SessionTraffic;
-pub use traffic::{Fault, LATENCY_BOUNDS_MICROS, Traffic, TrafficTotals};

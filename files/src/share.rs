@@ -1,48 +1,35 @@
-//! A share that is served: its settings, its files, and the one way in which work reaches them.
+//! Floor 3: one share that is served. It has a volume, the view of one tree connect, and the access
+//! checks (`security`).
 
-pub(crate) mod erased;
+pub(crate) mod extended;
+mod fence;
 mod folders;
 mod homes;
+pub mod samba;
+pub(crate) mod security;
 mod space;
 mod tops;
 mod usage;
 mod version;
 mod view;
-mod warnings;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use identity::Token;
-use lease::SessionId;
-use parking_lot::{Mutex, RwLock};
-use storage::{Abilities, InlineCall, Journal, Quota, Setting, SmbPath, Volume};
-use tokio_util::sync::CancellationToken;
+use policy::ShareSpec;
+use storage::{Abilities, Journal, Setting, SmbPath, Storage, Volume};
 
 pub(crate) use self::tops::{entries_in, possible_tops};
 pub use self::view::{Connecting, NotConnected};
 pub(crate) use self::view::{View, top};
-pub(crate) use self::warnings::{Concern, Warnings};
-use crate::budget::{self, Descriptors, Readers};
-use crate::notify::{Changes, Signals};
-use crate::rate::Limiter;
-use crate::rules::ShareSpec;
-use crate::terms::AccessMask;
-use crate::traffic::Traffic;
-
-/// The settings and counters of a share. The node keeps them while it lists the share, served or not.
-#[derive(Debug)]
-pub(crate) struct Registration {
-    pub(crate) spec: RwLock<Arc<ShareSpec>>,
-    /// Cancelled when the share has left the list, or needs to be opened anew.
-    pub(crate) removed: CancellationToken,
-    pub(crate) traffic: Traffic,
-    pub(crate) limiter: Limiter,
-    pub(crate) warnings: Warnings,
-    /// The quota that binds all users of the share, as of the last review.
-    pub(crate) quota: Mutex<Option<Quota>>,
-}
+use crate::base::budget::{self, Descriptors, Readers};
+use crate::base::notify::{Changes, Signals};
+use crate::base::rate::Limiter;
+use crate::base::registration::{Concern, Registration};
+use crate::base::traffic::Traffic;
+use crate::base::{AccessMask, Cost, work};
 
 /// A share that is served.
 #[derive(Debug)]
@@ -54,28 +41,13 @@ pub struct Share {
     /// Each write to the volume holds it for reading, so that a snapshot can wait for those under way.
     pub(crate) writing: Arc<tokio::sync::RwLock<()>>,
     pub(crate) readers: Arc<Readers>,
-    bundles: Arc<space::Bundles>,
+    pub(crate) bundles: Arc<space::Bundles>,
     withdrawn: AtomicBool,
     generation: u64,
     /// The share whose volume it uses, if it has none of its own.
     base: Option<Arc<Share>>,
     pub(crate) view: View,
     pub(crate) descriptors: Descriptors,
-}
-
-/// How long a piece of file work takes on a healthy local disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Cost {
-    /// The host mostly answers from memory.
-    Short,
-    /// It waits for the disk, or grows with the size of a file or folder.
-    Long,
-}
-
-impl Cost {
-    pub(crate) fn short_if(short: bool) -> Cost {
-        if short { Cost::Short } else { Cost::Long }
-    }
 }
 
 impl Share {
@@ -86,7 +58,7 @@ impl Share {
 
     /// Opens a share that only processes of this machine serve.
     pub(crate) fn open_alone(registration: Arc<Registration>) -> storage::Result<Share> {
-        let config = Arc::clone(&registration.spec.read());
+        let config = registration.config();
         let mount = Arc::new(Abilities::of(&config.path)?.mount());
         let setting = Setting { mount, cluster: None, follow_symlinks: config.follow_symlinks };
         let volume = Volume::open_as(&config.path, config.volume, setting, config.host_view())?;
@@ -106,7 +78,7 @@ impl Share {
         journal: Option<storage::Result<Journal>>,
         signals: Option<Arc<Signals>>,
     ) -> Share {
-        let config = Arc::clone(&registration.spec.read());
+        let config = registration.config();
         let changes = match journal {
             None => Changes::default(),
             Some(Ok(journal)) => Changes::shared(journal, volume.threads(), signals.map(|signals| (signals, volume.id()))),
@@ -131,7 +103,7 @@ impl Share {
 
     /// Its settings at this moment.
     pub fn config(&self) -> Arc<ShareSpec> {
-        Arc::clone(&self.registration.spec.read())
+        self.registration.config()
     }
 
     /// True once an operator has removed the share, or has changed it so that clients have to connect again.
@@ -158,31 +130,13 @@ impl Share {
         &self.registration.limiter
     }
 
-    /// Runs file work on the share's own threads. Short work on a local disk that answers quickly stays on this thread.
+    /// Runs file work on the threads of the share's volume.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         cost: Cost,
         work: impl FnOnce() -> storage::Result<T> + Send + 'static,
     ) -> storage::Result<T> {
-        self.run_for(None, cost, erased::erase(work)).await.map(erased::downcast)
-    }
-
-    /// Runs a session's work on the file system. The share's threads serve the sessions in turns.
-    pub(crate) async fn run_for<T: Send + 'static>(
-        &self,
-        session: Option<SessionId>,
-        cost: Cost,
-        work: impl FnOnce() -> storage::Result<T> + Send + 'static,
-    ) -> storage::Result<T> {
-        let _wait = tenure_sdk::waits::Wait::for_storage();
-        if cost == Cost::Long {
-            return self.volume.threads().run_for(session, work).await;
-        }
-        if let Some(_inline) = InlineCall::begin(&self.volume) {
-            return self.volume.time(work);
-        }
-        let volume = self.volume.clone();
-        self.volume.threads().run_for(session, move || volume.time(work)).await
+        work::run(&self.volume, cost, work).await
     }
 
     /// How long the file system has had work without finishing any.
@@ -210,5 +164,20 @@ impl Share {
             share.allowed(&token, &top, top.above())
         };
         self.run(Cost::Long, allowed).await.is_ok_and(|allowed| allowed.contains(AccessMask::READ_DATA))
+    }
+
+    /// Sets or ends a warning, and logs one that is new.
+    pub(crate) fn warn(&self, concern: Concern, warning: Option<String>) {
+        self.registration.warn(concern, warning);
+    }
+
+    /// The storage on which the node has last served the share's volume.
+    pub(crate) fn storage(&self) -> Option<Storage> {
+        self.base.as_ref().map_or_else(|| self.registration.storage.lock().clone(), |base| base.storage())
+    }
+
+    /// The folder that the client sees, if that depends on a user. The audit log's paths begin there.
+    pub fn home(&self) -> Option<String> {
+        (self.config().is_personal() && !self.is_above_homes()).then(|| self.live().top().to_string())
     }
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use files::budget::Charged;
-use files::{Error, KerberosUser, NfsSecurity, Origin, Service, SessionTraffic};
+use files::{Error, KerberosUser, NfsSecurity, Origin, Service, SessionTraffic, Shares};
 use futures::{StreamExt, TryStreamExt, stream};
 use lease::{ByteRange, ConnectionId, CreateGuid, NfsClient, NfsOwner, NfsOwnerId, Rejection, SessionId};
 use parking_lot::Mutex;
@@ -134,7 +134,7 @@ pub(crate) struct Client {
     pub(crate) has_completed_reclaim: AtomicBool,
     /// The minor version of its last request.
     pub(crate) minor_version: AtomicU32,
-    pub(crate) traffic: SessionTraffic,
+    pub(crate) traffic: Arc<SessionTraffic>,
     renewed: Mutex<Instant>,
     /// The users who have sent requests with Kerberos. Each lasts as long as a context or an open.
     users: Mutex<Vec<Weak<KerberosUser>>>,
@@ -167,7 +167,7 @@ impl Client {
             shares,
             has_completed_reclaim,
             minor_version: 1.into(),
-            traffic: SessionTraffic::default(),
+            traffic: Arc::default(),
             renewed: since.into(),
             users: Mutex::default(),
             security: Mutex::default(),
@@ -227,9 +227,9 @@ impl Client {
 
     /// The user as whom the client can take its opens over. The opens may date from a former
     /// address. The client gets those only if all their shares are exported to its present one.
-    async fn user_for(&self, service: &Service, opens: &[lease::LastingOpen]) -> Result<String> {
+    async fn user_for(&self, service: &Service, shares: &Shares, opens: &[lease::LastingOpen]) -> Result<String> {
         let (principal, mut own) = (self.principal(), opens.iter().filter(|open| self.is_current(open)));
-        let is_admitted = own.clone().all(|open| is_exported(service, open.share_id.get(), principal.address));
+        let is_admitted = own.clone().all(|open| is_exported(shares, open.share_id.get(), principal.address));
         let user = match own.next() {
             Some(open) if is_admitted => service.user_of(open).await?,
             _ => None,
@@ -263,10 +263,10 @@ impl Client {
     ///
     /// Returns false for a client that has not registered here and has no opens. Such a client gets
     /// no session.
-    pub(crate) async fn confirm(&self, service: &Service) -> Result<bool> {
+    pub(crate) async fn confirm(&self, service: &Service, shares: &Shares) -> Result<bool> {
         let guid = self.id.in_table().guid();
         let mut opens = service.holdings(guid, self.id.names_of_opens(), None).await?.opens;
-        let user = self.user_for(service, &opens).await?;
+        let user = self.user_for(service, shares, &opens).await?;
         // The new session replaces the one that has the opens, which saves two log entries.
         let session_with_opens = opens.iter().find_map(|open| open.session);
         service.end_former_sessions(guid, &user, session_with_opens).await?;

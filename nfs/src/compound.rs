@@ -23,7 +23,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use files::budget::{Charged, Kept, Memory};
-use files::{Caller, Departure, waits};
+use files::{Caller, Departure, Needs, waits};
 use identity::Token;
 use lease::NfsRequest;
 use tokio_util::sync::CancellationToken;
@@ -32,19 +32,18 @@ pub(crate) use self::data::FILE_SYNC;
 use self::delegations::Wish;
 use self::places::Current;
 use self::security::Purpose;
-use self::waiter::Patience;
+use self::waiter::OperationWaiter;
 use crate::client::Client;
 use crate::connection::Peer;
 use crate::credential::Credential;
 use crate::decode::{Claim, Head, OnFile, Operation, Sequence};
-use crate::gss;
 use crate::life::Life;
 use crate::onc::{self, HEAD_BYTES};
 use crate::op::Op;
-use crate::repeats;
 use crate::session::{Session, SessionId, Turn};
 use crate::status::{Result, Status};
 use crate::xdr::{Reader, Writer};
+use crate::{gss, repeats};
 
 /// How long a request waits for other clients to answer a break or a recall. Then its client gets DELAY and repeats it, so that the slot is free meanwhile.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -262,8 +261,10 @@ impl Compound {
         let request = self.identify(&client, &operation);
         let charged = request.map(|_| client.machine.charge(Kept::NfsChange)).transpose()?;
         self.wish = export.as_ref().and_then(|export| self.begin_wish(&operation, &export.share));
-        let (mut waiter, allowed) = (self.waiter_for(&client, request), self.check_sender(op, &operation));
-        let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
+        let request = self.describe(&client, request);
+        let mut waiter = OperationWaiter::new(Arc::clone(&client), Arc::clone(&self.credential), self.wish);
+        let allowed = self.check_sender(op, &operation);
+        let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, request, waiter: &mut waiter };
         let mut done = match operation {
             Operation::Sequence(_) => Err(Status::SEQUENCE_POS),
             _ if allowed.is_err() => allowed,
@@ -314,25 +315,16 @@ impl Compound {
         Status::DELAY.when(status == Status::BADSESSION).and(done)
     }
 
-    fn waiter_for(&self, client: &Arc<Client>, request: Option<NfsRequest>) -> Patience {
-        let (peer, cancel, wish) = (Arc::clone(&self.peer), self.cancel.clone(), self.wish);
-        let departure = Departure { of_address: peer.hurry.clone(), of_client: client.has_left.clone() };
-        let (audited, no_room, needs_new_session) = Default::default();
-        let (client, credential) = (Arc::clone(client), Arc::clone(&self.credential));
-        let key = request.zip(self.session.as_ref()).map(|(request, (_, sent_as))| repeats::key_of(request, *sent_as));
-        Patience {
-            peer,
-            cancel,
-            departure,
-            audited,
-            no_room,
-            client,
-            credential,
-            request,
-            key,
-            has_sent_key: false,
-            wish,
-            needs_new_session,
+    /// The running operation as the file service sees it.
+    fn describe(&self, client: &Client, of_nfs: Option<NfsRequest>) -> files::Request {
+        files::Request {
+            traffic: Some(Arc::clone(&client.traffic)),
+            needs: Needs { reuses_lookups: true, ..Needs::default() },
+            of_nfs,
+            key: of_nfs.zip(self.session.as_ref()).map(|(request, (_, sent_as))| repeats::key_of(request, *sent_as)),
+            delegation: self.wish.map(|wish| (client.id.name_of_open(&wish.other, 0), wish.kind)),
+            departure: Some(Departure { of_address: self.peer.hurry.clone(), of_client: client.has_left.clone() }),
+            ..files::Request::new(self.peer.origin.clone(), self.cancel.clone())
         }
     }
 

@@ -116,6 +116,6 @@ pub(crate) async fn rename(caller: &mut Caller<'_>, from: &Inode, old: &Name, to
 
 /// True if an earlier try of the request has made its file.
 pub(crate) async fn was_made_before(caller: &mut Caller<'_>) -> Result<bool> {
-    let Some(key) = caller.waiter.request_key() else { return Ok(false) };
+    let Some(key) = caller.request.key else { return Ok(false) };
     Ok(caller.earlier_try(key).await?.is_some())
 }

@@ -17,12 +17,12 @@ impl Life {
     }
 
     pub(crate) fn exports_any_to(&self, client: SocketAddr) -> bool {
-        self.service.shares.iter().any(|slot| slot.config().exports_to(client.ip()))
+        self.shares.iter().any(|slot| slot.config().exports_to(client.ip()))
     }
 
     /// Says why no share admits a client.
     pub(crate) fn refusal_of(&self, client: SocketAddr) -> Option<&'static str> {
-        if self.service.shares.iter().any(|slot| self.admits(&slot.config(), client)) {
+        if self.shares.iter().any(|slot| self.admits(&slot.config(), client)) {
             None
         } else if self.exports_any_to(client) {
             Some("its port is not below 1024, as nfs.privileged_port or the option secure demands; the option insecure lets it in")
@@ -41,7 +41,7 @@ impl Life {
     /// The same for any share of a volume.
     pub(crate) fn takes_releases_in(&self, volume: VolumeId, client: SocketAddr) -> bool {
         let is_admitting = |share: &ShareSpec| share.volume == volume && self.admits(share, client);
-        client.port() < FIRST_UNPRIVILEGED_PORT || self.service.shares.iter().any(|slot| is_admitting(&slot.config()))
+        client.port() < FIRST_UNPRIVILEGED_PORT || self.shares.iter().any(|slot| is_admitting(&slot.config()))
     }
 
     /// The same for any share.
@@ -52,8 +52,8 @@ impl Life {
     /// True if a fence may have caused this error, so that the client should repeat its request.
     pub(crate) fn is_of_fence(&self, share: &Share, status: Status) -> bool {
         match status {
-            Status::IO => self.service.is_cut_off_from(share),
-            Status::STALE | Status::NOENT => self.service.may_miss_files_of(share),
+            Status::IO => share.is_cut_off(&self.service),
+            Status::STALE | Status::NOENT => share.may_miss_files(&self.service),
             _ => false,
         }
     }

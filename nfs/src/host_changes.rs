@@ -110,7 +110,7 @@ impl Life {
 
     async fn check_files(self: Arc<Self>, share: u64, files: Vec<Checked>) {
         // The clients of a share that is not served wait for it, and could return nothing.
-        let Some(share) = self.service.shares.with_id(share).and_then(|slot| slot.served_now()) else { return };
+        let Some(share) = self.shares.with_id(share).and_then(|slot| slot.served_now()) else { return };
         let paths = files.iter().map(|file| Arc::clone(&file.path)).collect();
         let found = share.stamps_at(paths, CHECKED_WITHIN).await.unwrap_or_else(|error| {
             tracing::warn!(share = share.config().name, %error, "cannot check the files that NFS clients cache; recalling them");

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use files::{Caller, Error, Service, Share, ShareSpec, SilentWaiter, Waiter};
+use files::{Caller, Error, Request, Service, Share, ShareSpec, Shares};
 use futures::{StreamExt, stream};
 use identity::domain::Domain;
 use identity::{Accounts, Token};
@@ -42,6 +42,7 @@ const CLOSED_AT_ONCE: usize = 128;
 #[derive(Debug)]
 pub(crate) struct Life {
     pub(crate) service: Arc<Service>,
+    pub(crate) shares: Arc<Shares>,
     pub(crate) config: Arc<Config>,
     pub(crate) of_node: NodeSettings,
     pub(crate) contexts: Contexts,
@@ -58,7 +59,7 @@ pub(crate) struct Life {
     pub(crate) pool: Arc<Pool>,
     pub(crate) old_clients: OldClients,
     /// The keys of each share at the last change of the catalog.
-    shares: Mutex<BTreeMap<u64, Arc<ShareSpec>>>,
+    known_keys: Mutex<BTreeMap<u64, Arc<ShareSpec>>>,
     /// The incarnation is over, and its connections and tasks with it.
     pub(crate) ended: CancellationToken,
 }
@@ -72,15 +73,16 @@ impl Life {
         ended: CancellationToken,
     ) -> Arc<Life> {
         let (contexts, clients, sessions, verifiers, listings) = Default::default();
-        let shares = shares_of(&service).into();
+        let known_keys = keys_of(&of_node.shares).into();
         let life = Arc::new(Life {
-            namespace: Arc::new(Namespace::of(&service)).into(),
+            namespace: Arc::new(Namespace::of(&of_node.shares)).into(),
             machines: Machines::default(),
             lock_order: LockOrder::default(),
             nlm_followers: Followers::default(),
             pool,
             old_clients: OldClients::default(),
             service,
+            shares: Arc::clone(&of_node.shares),
             config,
             of_node,
             contexts,
@@ -88,7 +90,7 @@ impl Life {
             sessions,
             verifiers,
             listings,
-            shares,
+            known_keys,
             ended,
         });
         life.service.listen_for_nfs(Box::new(Listener(Arc::downgrade(&life))));
@@ -160,8 +162,8 @@ impl Life {
     }
 
     /// The caller for what the node does in a client's session without a request.
-    pub(crate) fn caller_for<'a>(&self, client: &Client, waiter: &'a mut dyn Waiter) -> Option<Caller<'a>> {
-        Some(Caller { service: Arc::clone(&self.service), session: client.session()?, token: Arc::new(Token::anonymous()), waiter })
+    pub(crate) fn caller_for(&self, client: &Client, request: Request) -> Option<Caller<'static>> {
+        Some(Caller::silent(Arc::clone(&self.service), client.session()?, Arc::new(Token::anonymous()), request))
     }
 
     /// Removes a client and its sessions from memory.
@@ -247,8 +249,8 @@ impl Life {
 
     /// Closes an open for which no client waits, and logs a failure.
     pub(crate) async fn close_quietly(&self, client: &Client, part: Part) {
-        let (id, waiter) = (part.id, &mut SilentWaiter);
-        let Some(mut caller) = self.caller_for(client, waiter) else { return };
+        let id = part.id;
+        let Some(mut caller) = self.caller_for(client, Request::of_node()) else { return };
         match close(&mut caller, part).await {
             // Another node has taken the client over, or an operator has evicted it.
             Ok(()) | Err(Error::Rejected(Rejection::NoSuchSession | Rejection::NoSuchOpen)) => {}
@@ -274,9 +276,9 @@ impl Life {
     /// Closes the opens that the present catalog would refuse. Recalls the delegations on shares
     /// whose keys have changed, because a client decides by itself who may open such a file.
     pub(crate) async fn apply_changes(self: &Arc<Self>) {
-        *self.namespace.lock() = Arc::new(Namespace::of(&self.service));
-        let now = shares_of(&self.service);
-        let before = std::mem::replace(&mut *self.shares.lock(), now.clone());
+        *self.namespace.lock() = Arc::new(Namespace::of(&self.shares));
+        let now = keys_of(&self.shares);
+        let before = std::mem::replace(&mut *self.known_keys.lock(), now.clone());
         if before != now {
             // The change may have cured the clients. Those that it has not cured will try again.
             self.end_all_warnings();
@@ -336,8 +338,8 @@ impl Life {
     }
 }
 
-fn shares_of(service: &Service) -> BTreeMap<u64, Arc<ShareSpec>> {
-    service.shares.iter().map(|slot| (slot.config().share.get(), slot.config())).collect()
+fn keys_of(shares: &Shares) -> BTreeMap<u64, Arc<ShareSpec>> {
+    shares.iter().map(|slot| (slot.config().share.get(), slot.config())).collect()
 }
 
 /// Closes one open in the table.

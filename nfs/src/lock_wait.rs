@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use files::budget::Kept;
 use files::posix::Inode;
-use files::{Origin, Protocol, Waiter};
+use files::{Origin, Protocol, Request};
 use identity::Token;
 use lease::{ByteRange, FileKey, NfsOwner, RangeLock};
 use tokio::time::sleep;
@@ -127,22 +127,6 @@ impl Waits {
     /// One token for each wait, which is cancelled once its stand-in has no lock any more.
     pub(crate) fn endings(&self) -> Vec<CancellationToken> {
         self.by_lock.values().map(|wait| wait.ended.clone()).collect()
-    }
-}
-
-#[derive(Debug)]
-struct Waiting {
-    origin: Origin,
-    cancel: CancellationToken,
-}
-
-impl Waiter for Waiting {
-    fn origin(&self) -> Option<&Origin> {
-        Some(&self.origin)
-    }
-
-    fn cancellation(&self) -> CancellationToken {
-        self.cancel.clone()
     }
 }
 
@@ -267,8 +251,8 @@ impl Life {
             {}
             return Ok(false);
         }
-        let waiter = &mut Waiting { origin: Origin::new(Protocol::Nfs, client.address()), cancel: cancel.clone() };
-        let mut caller = self.caller_for(client, waiter).ok_or(files::Error::Unavailable)?;
+        let request = Request::new(Origin::new(Protocol::Nfs, client.address()), cancel.clone());
+        let mut caller = self.caller_for(client, request).ok_or(files::Error::Unavailable)?;
         caller.token = Arc::clone(&refused.user);
         refused.inode.ask_for_lock(&mut caller, (stand_in, refused.lock), true).await.map(|()| true)
     }

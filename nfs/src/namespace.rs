@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use files::posix::Inode;
-use files::{Service, ShareSpec};
+use files::{ShareSpec, Shares};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::handle::FileHandle;
@@ -46,10 +46,10 @@ pub(crate) enum Target {
 }
 
 impl Namespace {
-    pub(crate) fn of(service: &Service) -> Namespace {
+    pub(crate) fn of(shares: &Shares) -> Namespace {
         let mut namespace = Namespace::default();
         namespace.folders.insert(FileHandle::Root, Path::new());
-        for share in service.shares.iter().map(|slot| slot.config()) {
+        for share in shares.iter().map(|slot| slot.config()) {
             for path in share.nfs_paths.iter().map(|path| path_of(path.as_bytes())) {
                 let above = (1..path.len()).map(|length| &path[..length]);
                 namespace.folders.extend(above.map(|folder| (handle_of(folder), folder.to_vec())));
@@ -86,7 +86,7 @@ impl View<'_> {
 
     /// A share whose networks have the client. The caller checks the client's port.
     fn exported(&self, id: u64) -> Option<Arc<ShareSpec>> {
-        let share = self.life.service.shares.with_id(id)?.config();
+        let share = self.life.shares.with_id(id)?.config();
         share.exports_to(self.client.ip()).then_some(share)
     }
 
@@ -97,7 +97,7 @@ impl View<'_> {
 
     /// The share that a path means by its key or its name, even if it is not exported to the client.
     pub(crate) fn any_share_at(&self, path: &[Vec<u8>]) -> Option<Arc<ShareSpec>> {
-        let shares = &self.life.service.shares;
+        let shares = &self.life.shares;
         let by_key = self.namespace.shares.get(path).and_then(|id| shares.with_id(*id));
         let by_name = || if let [name] = path { shares.named(&String::from_utf8_lossy(name)) } else { None };
         by_key.or_else(by_name).map(|slot| slot.config())
@@ -114,13 +114,13 @@ impl View<'_> {
     /// The names in a pseudo folder.
     pub(crate) fn names_in(&self, folder: &Path) -> Vec<Vec<u8>> {
         let is_shown = |id: u64| {
-            let is_working = self.life.service.shares.with_id(id).is_some_and(|slot| slot.is_working());
+            let is_working = self.life.shares.with_id(id).is_some_and(|slot| slot.is_working());
             is_working && self.exported(id).is_some_and(|share| share.browseable)
         };
         let below = self.namespace.shares_from(folder).filter(|(_, id)| is_shown(*id));
         let mut names: Vec<Vec<u8>> = below.filter_map(|(path, _)| path.get(folder.len()).cloned()).collect();
         if folder.is_empty() {
-            let shares = self.life.service.shares.iter().map(|slot| slot.config()).filter(|share| is_shown(share.share.get()));
+            let shares = self.life.shares.iter().map(|slot| slot.config()).filter(|share| is_shown(share.share.get()));
             names.extend(shares.map(|share| share.name.as_bytes().to_vec()));
         }
         names.sort_unstable();

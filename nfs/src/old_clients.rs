@@ -37,7 +37,7 @@ impl Life {
     }
 
     fn warn_of(&self, client: IpAddr, share: Option<&ShareSpec>, warning: &str) {
-        let shares = &self.service.shares;
+        let shares = &self.shares;
         let first_exported = || shares.iter().find(|slot| slot.config().exports_to(client) && slot.served_now().is_some());
         let Some(slot) = share.and_then(|share| shares.with_id(share.share.get())).or_else(first_exported) else { return };
         let warned = Warned { share: slot.config().share.get(), last_try: Instant::now() };
@@ -56,7 +56,7 @@ impl Life {
     /// Ends the warning about a client, because it has mounted a share now.
     pub(crate) fn end_warning_of(&self, client: IpAddr) {
         let warned = self.old_clients.0.lock().remove(&client);
-        if let Some(slot) = warned.and_then(|warned| self.service.shares.with_id(warned.share)) {
+        if let Some(slot) = warned.and_then(|warned| self.shares.with_id(warned.share)) {
             slot.warn_of_nfs_version(client, None);
         }
     }

@@ -38,7 +38,7 @@ impl Life {
         let path = match &part.open {
             Some(open) => open.listed_path(),
             // The table's paths begin at the top of the volume.
-            None => format!("{}\\", self.service.shares.of_volume(file.volume)?.config().name),
+            None => format!("{}\\", self.shares.of_volume(file.volume)?.config().name),
         };
         let entry = pb::OpenFileEntry {
             id: part.id.get(),

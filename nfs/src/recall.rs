@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use backon::{BackoffBuilder as _, ExponentialBuilder};
-use files::SilentWaiter;
+use files::Request;
 use files::posix::{NfsListener, NfsNotice};
 use lease::{ConnectionId, OpenId, SessionId};
 use tokio::time::sleep;
@@ -124,7 +124,7 @@ impl Life {
     }
 
     async fn is_unchanged(&self, client: &Client, user: &CachedUser) -> bool {
-        let share = self.service.shares.with_id(user.share).and_then(|slot| self.view_for(&slot.served_now()?, &user.credential));
+        let share = self.shares.with_id(user.share).and_then(|slot| self.view_for(&slot.served_now()?, &user.credential));
         let Some(share) = share else { return false };
         let now = user.credential.token_on(&share, client.address()).await;
         now.is_ok_and(|now| now == user.token)
@@ -220,8 +220,7 @@ impl Life {
 
     async fn rest(self: Arc<Self>, client: Arc<Client>, other: Other) {
         let open = client.states.lock().delegations.get(&other).and_then(|found| found.part.open.clone());
-        let waiter = &mut SilentWaiter;
-        let (Some(open), Some(mut caller)) = (open, self.caller_for(&client, waiter)) else { return };
+        let (Some(open), Some(mut caller)) = (open, self.caller_for(&client, Request::of_node())) else { return };
         // A request that still has the open may write after the sync.
         let is_idle = Arc::strong_count(&open) <= 2;
         if is_idle && let Err(error) = open.rest(&mut caller).await {

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use files::Service;
+use files::Shares;
 
 use crate::client::{Client, Principal};
 use crate::life::Life;
@@ -15,8 +15,8 @@ use crate::life::Life;
 /// Linux renews a lease at most every 5 s, so a shorter lease would leave it no margin.
 const ANNOUNCED_LEASE_MIN: Duration = Duration::from_secs(10);
 
-pub(crate) fn is_exported(service: &Service, share: u64, address: IpAddr) -> bool {
-    service.shares.with_id(share).is_some_and(|slot| slot.config().exports_to(address))
+pub(crate) fn is_exported(shares: &Shares, share: u64, address: IpAddr) -> bool {
+    shares.with_id(share).is_some_and(|slot| slot.config().exports_to(address))
 }
 
 impl Life {
@@ -35,7 +35,7 @@ impl Life {
             let states = client.states.lock();
             let opens = states.opens.values().flat_map(|state| &state.parts);
             let mut parts = opens.chain(states.delegations.iter().map(|held| &held.part));
-            parts.all(|part| is_exported(&self.service, part.share, sender.address))
+            parts.all(|part| is_exported(&self.shares, part.share, sender.address))
         };
         if client.address() != sender.address && client.principal().uid == sender.uid && is_admitted() {
             self.follow(client, sender.address);
@@ -63,7 +63,7 @@ impl Life {
     /// Closes a client's opens on the shares that are not exported to its address.
     pub(crate) async fn close_unexported(&self, client: &Client) {
         let address = client.address();
-        client.shares.lock().retain(|share| is_exported(&self.service, *share, address));
-        self.revoke(client, |part| !is_exported(&self.service, part.share, address)).await;
+        client.shares.lock().retain(|share| is_exported(&self.shares, *share, address));
+        self.revoke(client, |part| !is_exported(&self.shares, part.share, address)).await;
     }
 }

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use files::budget::{Client, Descriptors, Kept, Parts};
-use files::{NfsSecurity, Service};
+use files::{NfsSecurity, Service, Shares};
 use identity::auth::{ServerNames, Users};
 use identity::domain::Domain;
 use lease::OpenId;
@@ -50,8 +50,10 @@ pub struct Config {
 }
 
 /// The further settings that only a node has.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub struct NodeSettings {
+    /// The node's shares.
+    pub shares: Arc<Shares>,
     /// The domain in the node's file. The catalog's domain goes first.
     pub domain: Option<Domain>,
     /// Clients reach all nodes under one address, which a load balancer translates.
@@ -95,11 +97,11 @@ impl Port {
     /// Listens once a share is exported. If that fails, each exported share gets a warning.
     fn follow_exports(self: &Arc<Self>) {
         let Some(life) = self.lives.borrow().clone() else { return };
-        let is_wanted = life.service.shares.iter().any(|slot| !slot.config().nfs.is_empty());
+        let is_wanted = life.shares.iter().any(|slot| !slot.config().nfs.is_empty());
         let failure = is_wanted.then(|| self.open().err()).flatten();
         let warning = failure.map(|error| format!("the node cannot listen on {} for its NFS clients: {error}", self.address));
         let of_nfs3 = self.follow_nfs3(&life);
-        for slot in life.service.shares.iter() {
+        for slot in life.shares.iter() {
             let of_nfs3 = if slot.config().nfs3 { of_nfs3.clone() } else { None };
             let lacks_domain = slot.config().nfs_security > NfsSecurity::Sys && life.kerberos_domain().is_none();
             let of_domain = lacks_domain.then(|| "no NFS client can meet its nfs_security: run tenure domain join".to_owned());
@@ -110,7 +112,7 @@ impl Port {
     /// Opens or closes the further ports of NFS 3. Returns the reason why clients cannot find them.
     fn follow_nfs3(self: &Arc<Self>, life: &Life) -> Option<String> {
         let mut discovery = self.discovery.lock();
-        if !life.service.shares.iter().any(|slot| slot.config().nfs3 && !slot.config().nfs.is_empty()) {
+        if !life.shares.iter().any(|slot| slot.config().nfs3 && !slot.config().nfs.is_empty()) {
             *discovery = None;
             return None;
         }
@@ -255,7 +257,7 @@ impl Clients {
     /// An entry of `tenure session list` for each client, with the id of its session in the table.
     pub fn sessions(&self) -> Vec<pb::SessionEntry> {
         let Some(life) = self.life() else { return Vec::new() };
-        let name = |share: &u64| Some(life.service.shares.with_id(*share)?.config().name.clone());
+        let name = |share: &u64| Some(life.shares.with_id(*share)?.config().name.clone());
         let entry = |client: Arc<crate::client::Client>| {
             let security = *client.security.lock();
             let mechanism_from = |least| if security >= least { "Kerberos".to_owned() } else { String::new() };

@@ -11,7 +11,7 @@ mod vouch;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use files::{Open, Service};
+use files::{Open, Service, Shares};
 use lease::{ClientGuid, ConnectionId, CreateGuid, Generation, LeaseKey, OpenId, SessionId};
 use parking_lot::{Mutex, MutexGuard};
 use pool::Pool;
@@ -31,6 +31,7 @@ use crate::wire::NtStatus;
 #[derive(Debug)]
 pub(crate) struct Life {
     pub(crate) service: Arc<Service>,
+    pub(crate) shares: Arc<Shares>,
     pub(crate) config: Arc<Config>,
     pub(crate) pool: Arc<Pool>,
     pub(crate) identity: Identity,
@@ -51,11 +52,18 @@ pub(crate) struct Life {
 }
 
 impl Life {
-    pub(crate) fn new(service: Arc<Service>, (config, pool): (Arc<Config>, Arc<Pool>), refusals: Arc<Refusals>) -> Life {
+    pub(crate) fn new(
+        service: Arc<Service>,
+        shares: Arc<Shares>,
+        config: Arc<Config>,
+        pool: Arc<Pool>,
+        refusals: Arc<Refusals>,
+    ) -> Life {
         let identity = Identity::new(config.guid, service.seed());
         let (connections, sessions, told, unacknowledged, opening, held, queues, buffers) = Default::default();
         Life {
             service,
+            shares,
             config,
             pool,
             identity,

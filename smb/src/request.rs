@@ -1,6 +1,7 @@
 //! One request: its session, tree connect and open, and what its response needs to know (MS-SMB2 3.3.5.2).
 
 mod find;
+mod needs;
 mod once;
 mod outage;
 mod reply;
@@ -11,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use bytes::Bytes;
-use files::{Audited, Caller, Purpose};
+use files::{Audited, Caller, Purpose, Request};
 use lease::{LeaseKey, OpenId, RequestKey, Seal};
 use tokio_util::sync::CancellationToken;
 
@@ -117,8 +118,21 @@ impl Context {
 
     /// The request as the file service sees it.
     pub(crate) fn caller(&mut self) -> Result<Caller<'_>, NtStatus> {
-        let (session, token) = (self.session()?.id, self.session()?.token());
-        Ok(Caller { service: Arc::clone(&self.life.service), session, token, waiter: self })
+        let session = self.session()?;
+        let request = Request {
+            origin: Some(self.connection.origin.clone()),
+            user: Some(session.user_name().to_owned()),
+            traffic: Some(Arc::clone(&session.usage.traffic)),
+            needs: self.needs(),
+            purpose: self.purpose,
+            of_nfs: None,
+            key: self.compound.related.key,
+            has_sent_key: self.compound.records.recorded_slot.is_some(),
+            delegation: None,
+            cancellation: self.cancel.clone(),
+            departure: None,
+        };
+        Ok(Caller { service: Arc::clone(&self.life.service), session: session.id, token: session.token(), request, waiter: self })
     }
 
     /// A part of the request that is kept without being copied.

@@ -137,6 +137,7 @@ impl SmbServer {
         let listeners = Listeners {
             address,
             accept: Arc::new(move |listener| Box::pin(acceptor.clone().run(listener))),
+            shares: Arc::clone(&shares),
             service: service.clone(),
         };
         let shares = async move { shares.supervise(cluster.0, cluster.1, users, service).await };
@@ -226,7 +227,7 @@ async fn register(
 ) -> Result<(Arc<Service>, files::Notices), tenure_sdk::ClientError> {
     let catch_up = || futures::future::OptionFuture::from(shares.source().map(ShareSource::catch_up));
     catch_up().await;
-    let begun = Service::start(Arc::clone(shares), near.clone(), options.clone(), pause).await?;
+    let begun = Arc::clone(shares).start_service(near.clone(), options.clone(), pause).await?;
     // A change waits only for the nodes that are registered, so one may have come in between.
     catch_up().await;
     Ok(begun)
@@ -264,7 +265,13 @@ async fn live(
                 continue;
             }
         };
-        let life = Arc::new(Life::new(Arc::clone(&service), (Arc::clone(&config), Arc::clone(&pool)), Arc::clone(&refusals)));
+        let life = Arc::new(Life::new(
+            Arc::clone(&service),
+            Arc::clone(&shares),
+            Arc::clone(&config),
+            Arc::clone(&pool),
+            Arc::clone(&refusals),
+        ));
         registered.send_replace(Some(service));
         alive.send_replace(Some(Arc::clone(&life)));
         let heeding = tasks.spawn(Arc::clone(&life).heed(notices));

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::tree::root;
 
 /// The members of the workspace that each member may use outside its tests.
-const ALLOWED: [(&str, &[&str]); 23] = [
+const ALLOWED: [(&str, &[&str]); 24] = [
     ("fuzz-input", &[]),
     ("lease", &[]),
     ("raft", &["lease"]),
@@ -21,7 +21,8 @@ const ALLOWED: [(&str, &[&str]); 23] = [
     ("smb-wire", &["lease", "terms"]),
     ("storage", &["lease"]),
     ("identity", &["lease", "rpc", "terms"]),
-    ("files", &["lease", "rpc", "tenure-sdk", "tenure-boxed", "terms", "storage", "identity"]),
+    ("policy", &["lease", "terms", "storage", "identity"]),
+    ("files", &["lease", "rpc", "tenure-sdk", "tenure-boxed", "terms", "storage", "identity", "policy"]),
     ("pool", &["lease", "rpc", "tenure-sdk", "files"]),
     ("nfs", &["lease", "rpc", "identity", "files", "pool"]),
     ("smb", &["lease", "rpc", "tenure-sdk", "smb-wire", "storage", "identity", "files", "pool"]),

@@ -26,14 +26,22 @@ const SMB: [&str; 20] = [
     "fuzz",
 ];
 
+/// The floors of the file service, lowest first.
+const FILES: [&str; 5] = ["base", "table", "share", "operations", "serving"];
+/// The floors of its storage.
+const STORAGE: [&str; 7] = ["base", "mount", "volume", "handle", "names", "data", "features"];
+
 /// In a folder, only these files may name a text, for a reason.
-const CONFINED: [(&str, &str, &[&str], &str); 9] = [
+const CONFINED: [(&str, &str, &[&str], &str); 12] = [
     ("smb/src/", "storage::", &["server.rs"], "a handler reaches files through the file service"),
     ("smb/src/", "tenure_sdk::Server;", &[], "only the file service asks the lease table"),
     ("smb/src/", "CallError", &[], "only the file service asks the lease table"),
     ("files/src/", "NtStatus", &[], "the file service has its own errors"),
-    ("files/src/", "spawn_blocking", &["shares/describe.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
-    ("files/src/", "block_in_place", &["shares/cluster.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
+    ("files/src/", "spawn_blocking", &["serving/describe.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
+    ("files/src/", "block_in_place", &["serving/cluster.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
+    ("files/src/", "is_mac", &[], "the front end recognises clients, and passes their `Needs`"),
+    ("files/src/", "_linux", &[], "the front end recognises clients, and passes their `Needs`"),
+    ("files/policy/", "Handle", &[], "the rules do no I/O"),
     ("smb/", "PoisonError", &[], "locks are those of parking_lot"),
     ("files/", "PoisonError", &[], "locks are those of parking_lot"),
     ("nfs/", "PoisonError", &[], "locks are those of parking_lot"),
@@ -80,6 +88,22 @@ fn a_module_of_smb_imports_only_those_below_it() {
 }
 
 #[test]
+fn a_floor_imports_only_from_those_below_it() {
+    for (folder, floors) in [("files/src/", &FILES[..]), ("files/storage/src/", &STORAGE[..])] {
+        keeps_order(folder, floors);
+        // A name that the crate exports would hide which floor it comes from.
+        let mut found = Vec::new();
+        for source in sources().iter().filter(|source| source.path.starts_with(folder) && !source.is_test()) {
+            let paths = code(source).take_while(|line| *line != "mod tests {").flat_map(|line| line.split("crate::").skip(1));
+            for path in paths.filter(|path| !floors.iter().any(|floor| path.starts_with(floor))) {
+                found.push(format!("{}: crate::{path}", source.path));
+            }
+        }
+        none("paths that do not begin with a floor", &found);
+    }
+}
+
+#[test]
 fn each_layer_keeps_to_its_job() {
     let (sources, mut found) = (sources(), Vec::new());
     for (folder, text, allowed, why) in CONFINED {
@@ -93,25 +117,12 @@ fn each_layer_keeps_to_its_job() {
     none("files that cross a layer", &found);
 }
 
-/// The default of `Waiter::origin` is for the node's own work. With it, no share keeps the client out.
-#[test]
-fn each_front_end_tells_the_file_service_where_its_client_is() {
-    let mut waiters = sources();
-    waiters.retain(|source| {
-        source.is_rust() && !source.is_test() && !source.path.starts_with("files/") && source.text.contains(" Waiter for ")
-    });
-    assert!(waiters.len() >= 2, "the test has found only {} front ends", waiters.len());
-    let found: Vec<_> =
-        waiters.into_iter().filter(|source| !source.text.contains("fn origin(")).map(|source| source.path).collect();
-    none("front ends without `Waiter::origin`", &found);
-}
-
 #[test]
 fn the_storage_makes_its_system_calls_in_one_module() {
     let calls = ["rustix::fs", "nix::unistd", "FileExt", ".sync_all()", ".sync_data()", ".read_to_end(", "io::copy"];
     let mut found = Vec::new();
     for source in sources().iter().filter(|source| source.is_rust() && !source.is_test()) {
-        if source.path.strip_prefix("files/storage/src/").is_some_and(|path| path != "sys.rs") {
+        if source.path.strip_prefix("files/storage/src/").is_some_and(|path| path != "base/sys.rs") {
             let lines = code(source).take_while(|line| *line != "mod tests {");
             let calling = lines.filter(|line| calls.iter().any(|call| line.contains(call)));
             found.extend(calling.map(|line| format!("{}: {}", source.path, line.trim())));

@@ -1,6 +1,7 @@
 //! The rules that the repository keeps about itself.
 
 mod book;
+mod circles;
 mod conformance;
 mod edges;
 mod layers;

@@ -159,14 +159,14 @@ impl Holder<'_> {
             self.ready = Instant::now();
         }
         self.failed.retain(|_, (at, _)| !drained && at.elapsed() < RETRY_AFTER);
-        let lacking = self.service.shares.lacking();
+        let lacking = self.listeners.shares.lacking();
         if lacking <= self.lacking.0 || self.held.is_empty() || self.lacking.1.elapsed() > LACKING_FOR {
             self.lacking = (lacking, Instant::now());
         }
         let of_node = [
             (drained, "the node is drained"),
             (self.ready.elapsed() > BEHIND_MAX, "the node does not follow the log"),
-            (self.service.shares.iter().all(|slot| slot.served_now().is_none()), "the node serves no share"),
+            (self.listeners.shares.iter().all(|slot| slot.served_now().is_none()), "the node serves no share"),
         ];
         let of_node = of_node.into_iter().find_map(|(found, problem)| found.then_some(problem));
         let problem = |address: &PoolAddress| {

@@ -20,7 +20,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use files::Service;
+pub use self::address::PoolAddress;
+pub use self::channels::{Link, Offer, Selector};
+use self::clients::Handover;
+pub use self::clients::{Client, reset};
+pub use self::netlink::remove;
+pub use self::network::{check, interface_for};
+use files::{Service, Shares};
 use futures::future::BoxFuture;
 use lease::{Incarnation, NodeId, ServerId};
 use parking_lot::{Mutex, MutexGuard};
@@ -29,13 +35,6 @@ use rpc::{NearPool, NearTable, Ready};
 use tenure_sdk::Admin;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
-
-pub use self::address::PoolAddress;
-pub use self::channels::{Link, Offer, Selector};
-use self::clients::Handover;
-pub use self::clients::{Client, reset};
-pub use self::netlink::remove;
-pub use self::network::{check, interface_for};
 
 /// How long the next node has to reset the connections of an address. Then the old node does.
 pub const RESET_AFTER: Duration = Duration::from_millis(250);
@@ -107,6 +106,8 @@ pub struct Listeners {
     pub address: SocketAddr,
     /// Takes connections until the future is dropped, and passes each to [`Pool::serve`].
     pub accept: Arc<dyn Fn(TcpListener) -> BoxFuture<'static, ()> + Send + Sync>,
+    /// The node's shares.
+    pub shares: Arc<Shares>,
     /// The present incarnation of the node's file service.
     pub service: watch::Receiver<Option<Arc<Service>>>,
 }

@@ -6,11 +6,10 @@ use identity::Token;
 use lease::{Folder, ForeignAccess};
 use storage::{Attributes, Handle, Kind, SmbPath};
 
-use super::{Cost, Share};
-use crate::error::Result;
-use crate::notify::Event;
-use crate::security::OwnFolder;
-use crate::service::{Maker, Service};
+use super::Share;
+use super::security::OwnFolder;
+use crate::base::{Cost, Event, Result};
+use crate::table::{Maker, Service};
 
 impl Share {
     /// Opens the folder at a path of the volume, and makes it if the name is free. None if a file or a symbolic link has the name.
@@ -20,7 +19,7 @@ impl Share {
         path: &SmbPath,
         purpose: OwnFolder,
     ) -> Result<Option<Handle>> {
-        let maker = Maker::new(service, self, None);
+        let maker = Maker::new(service, self.volume.id(), None);
         loop {
             let (share, token, path, of_request) = (Arc::clone(self), Arc::clone(token), path.clone(), Arc::clone(&maker));
             match self.run(Cost::Long, move || share.open_or_make(&token, (&path, purpose), &of_request)).await {
@@ -71,7 +70,7 @@ impl Share {
     pub(super) async fn provide_top(self: &Arc<Self>, service: &Arc<Service>, token: &Token) -> Result<()> {
         let (config, token) = (self.config(), Arc::new(token.clone()));
         let first = |test: fn(&str) -> bool| config.top.iter().position(|name| test(name)).unwrap_or(usize::MAX);
-        let (variable, of_user) = (first(crate::rules::is_variable), first(|name| name.contains("%U")));
+        let (variable, of_user) = (first(policy::is_variable), first(|name| name.contains("%U")));
         if of_user == usize::MAX {
             return Ok(());
         }

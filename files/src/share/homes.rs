@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use identity::{Accounts, Token};
+use policy::{NfsSecurity, is_variable};
 use storage::SmbPath;
 use tenure_boxed::boxed;
 
+use super::security::{Ids, KerberosUser};
 use super::{Share, View, top};
-use crate::rules::{NfsSecurity, is_variable};
-use crate::security::{Ids, KerberosUser};
-use crate::service::Service;
-use crate::{Error, FileError};
+use crate::base::{Error, FileError, Result};
+use crate::table::Service;
 
 /// NFS has no tree connect, so the node looks after a user's folder and quota at this interval.
 const PREPARE_EVERY: Duration = Duration::from_secs(60);
@@ -55,7 +55,7 @@ impl Share {
 
     /// Makes the user's folder and gives that folder its quota, if the share asks for this.
     #[boxed]
-    pub async fn prepare_home(&self, service: &Arc<Service>, user: &KerberosUser, token: &Token) -> crate::Result<()> {
+    pub async fn prepare_home(&self, service: &Arc<Service>, user: &KerberosUser, token: &Token) -> Result<()> {
         let (Some(home), config) = (&self.view.home, self.config()) else { return Ok(()) };
         let is_asked = config.make_folders || config.size.is_some();
         let is_prepared = user.homes_prepared.lock().get(&config.share).is_some_and(|at| at.elapsed() < PREPARE_EVERY);

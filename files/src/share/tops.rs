@@ -1,10 +1,10 @@
 //! Finds the top folders of a share. A share with `%U` has one for each user.
 
+use policy::is_variable;
 use storage::Error::{AccessDenied, NotDirectory, NotFound, PathNotFound};
 use storage::{Name, SmbPath, Volume};
 
 use super::Share;
-use crate::rules::is_variable;
 
 impl Share {
     /// The top of this view in a list for administrators: `projects`, or `homes\alice`.

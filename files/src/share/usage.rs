@@ -3,13 +3,15 @@
 use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
+use policy::{ShareSpec, is_variable};
 use rpc::proto::v1 as pb;
 use storage::{Handle, Kind, Name, Quota, SmbPath, Volume};
 
 use super::space::Sizes;
-use super::{Concern, Cost, Share, possible_tops, top};
-use crate::rules::{ShareSpec, is_variable};
-use crate::shares::Shares;
+use super::{Share, possible_tops, top};
+use crate::base::Cost;
+use crate::base::registration::Concern;
+use crate::base::settings::Settings;
 
 /// A page ends after so many homes, or after this time. Each page lists all homes, so pages are
 /// large.
@@ -89,9 +91,9 @@ impl Share {
     }
 
     /// The use of the share's folder. For a share with `%U`, one page of the homes.
-    pub fn usage<'a>(
+    pub(crate) fn usage<'a>(
         &'a self,
-        shares: &'a Shares,
+        settings: &'a Settings,
         request: &pb::ListShareUsageRequest,
     ) -> BoxFuture<'a, storage::Result<pb::ListShareUsageResponse>> {
         let (config, volume, after) = (self.config(), self.volume.clone(), request.after.clone());
@@ -103,16 +105,16 @@ impl Share {
                 if folders.len() == most || !folders.is_empty() && begun.elapsed() > PAGE_WITHIN {
                     return Ok(pb::ListShareUsageResponse { folders, more: true });
                 }
-                folders.extend(self.usage_of(shares, path).await.map(|usage| pb::FolderUsage { home, ..usage }));
+                folders.extend(self.usage_of(settings, path).await.map(|usage| pb::FolderUsage { home, ..usage }));
             }
             Ok(pb::ListShareUsageResponse { folders, more: false })
         })
     }
 
     /// None if the path leads to no folder.
-    async fn usage_of(&self, shares: &Shares, path: SmbPath) -> Option<pb::FolderUsage> {
+    async fn usage_of(&self, settings: &Settings, path: SmbPath) -> Option<pb::FolderUsage> {
         let (config, volume) = (self.config(), self.volume.clone());
-        let sizes = Sizes::of(&shares.with_top(volume.id(), path.names()));
+        let sizes = Sizes::of(&settings.with_top(volume.id(), path.names()));
         let look = move || {
             let folder = volume.open_existing(&path)?;
             (folder.kind() == Kind::Directory).then(|| measure(&folder, &config, &sizes)).transpose()

@@ -7,10 +7,9 @@ use lease::FileId;
 use storage::{Case, Handle, Kind, Name, NamedSnapshot, Resolve, SmbPath, Volume};
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-use super::{Cost, Share, View};
-use crate::budget::Descriptors;
-use crate::caller::Caller;
-use crate::terms::AccessMask;
+use super::{Share, View};
+use crate::base::AccessMask;
+use crate::base::budget::Descriptors;
 
 /// The root of the snapshot, and twice the folder of its streams.
 const DESCRIPTORS: u64 = 3;
@@ -87,15 +86,6 @@ impl Share {
     /// The share as it is today.
     pub(crate) fn live(&self) -> &Share {
         self.view.version.as_ref().map_or(self, |version| &version.live)
-    }
-
-    /// The id that SMB clients see of a file of this share.
-    pub(crate) async fn shown_id(&self, caller: &mut Caller<'_>, file: &Arc<Handle>) -> storage::Result<FileId> {
-        let Some(version) = &self.view.version else { return Ok(file.id()) };
-        let by_path = version.id_of(&file.path());
-        let snapshot = version.seconds.cast_unsigned();
-        let file = Arc::clone(file);
-        Ok(caller.run(self.live(), Cost::Long, move || file.hard_link_id(snapshot)).await?.unwrap_or(by_path))
     }
 
     /// The share in the snapshot of this second, and the path there for one of the live volume. It blocks.

@@ -6,11 +6,12 @@ use identity::{Accounts, Token};
 use storage::{Kind, Name, SmbPath};
 use tenure_boxed::boxed;
 
-use super::{Cost, Registration, Share};
-use crate::budget::Descriptors;
-use crate::caller::Caller;
-use crate::security::{Ids, OfHost};
-use crate::service::Service;
+use super::Share;
+use super::security::{Ids, OfHost};
+use crate::base::budget::Descriptors;
+use crate::base::registration::Registration;
+use crate::base::{Cost, Error};
+use crate::table::Service;
 
 /// The state of a share that belongs to one tree connect.
 #[derive(Debug, Default)]
@@ -22,7 +23,7 @@ pub(crate) struct View {
     /// Maps SIDs to Unix ids and back.
     pub(crate) ids: Option<Ids>,
     /// The share's size when the node last gave the user's folder its quota.
-    pub(super) limited_to: parking_lot::Mutex<Option<u64>>,
+    pub(crate) limited_to: parking_lot::Mutex<Option<u64>>,
     /// The client reaches files by their handles, as NFS clients do, and not by their paths.
     pub(crate) uses_handles: bool,
     /// Each request has to traverse all folders above its file, even if the client uses handles.
@@ -153,7 +154,7 @@ impl Share {
             if let Some(service) = service.filter(|_| is_there && config.is_personal()) {
                 share.limit_size(service).await;
             }
-            crate::Result::Ok(is_there)
+            Ok::<_, Error>(is_there)
         };
         let why = match tokio::time::timeout(Share::HANGS_AFTER, prepare).await {
             Ok(Ok(true)) => return Ok(share),
@@ -212,19 +213,6 @@ impl Share {
     /// The path in the volume for one that a client has named.
     pub(crate) fn in_volume(&self, path: SmbPath) -> SmbPath {
         path.below(&self.view.top)
-    }
-
-    /// The path in the volume for one that this client has named, in the host's spelling for a Mac
-    /// or a POSIX client.
-    pub(crate) async fn spelled(&self, caller: &mut Caller<'_>, path: SmbPath) -> storage::Result<SmbPath> {
-        let (path, volume) = (self.in_volume(path), self.volume.clone());
-        if caller.waiter.has_posix_extensions() && path.names().iter().any(Name::may_stand_for_another) {
-            return caller.run(self, Cost::Short, move || volume.respelled_for_posix(path)).await;
-        }
-        if !caller.waiter.is_mac() || path.names().iter().all(|name| name.as_str().is_ascii()) {
-            return Ok(path);
-        }
-        caller.run(self, Cost::Short, move || volume.respelled(path)).await
     }
 
     /// True if clients may reach this path of the volume: it is in the share, and has no vetoed name.

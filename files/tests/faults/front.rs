@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use files::{
-    AccessMask, Caller, CreateDisposition, Entry, Error, FileError, ListRequest, Open, Result, Service, Share, ShareAccess,
-    SilentWaiter, SmbPath, Wanted, WriteAt,
+    AccessMask, Caller, CreateDisposition, Entry, Error, FileError, ListRequest, Open, Result, Service, Share, ShareAccess, Shares,
+    SmbPath, Wanted, WriteAt,
 };
 use identity::Token;
 use lease::ClientGuid;
@@ -18,22 +18,22 @@ use crate::model::FILE_BYTES_MAX;
 use crate::nfs;
 
 /// The session of an SMB client.
-struct Session<'a> {
-    caller: Caller<'a>,
+struct Session {
+    caller: Caller<'static>,
     share: Arc<Share>,
     open: Option<Arc<Open>>,
 }
 
 /// Serves one client until it leaves or the incarnation has `ended`. The client's first line is a [`Greeting`].
-pub(crate) async fn serve(service: Arc<Service>, client: UnixStream, ended: CancellationToken) -> Option<()> {
+pub(crate) async fn serve(shares: Arc<Shares>, service: Arc<Service>, client: UnixStream, ended: CancellationToken) -> Option<()> {
     let (requests, answers) = client.into_split();
     let mut requests = BufReader::new(requests).lines();
     let Greeting { share, nfs_id } = serde_json::from_str(&requests.next_line().await.ok()??).ok()?;
-    let (share, connection) = (service.shares.named(&share)?.served().await?, service.next_connection());
-    let (mut line, waiter) = (Line { requests, answers, share: Arc::clone(&share), ended }, &mut SilentWaiter);
+    let (share, connection) = (shares.named(&share)?.served().await?, service.next_connection());
+    let mut line = Line { requests, answers, share: Arc::clone(&share), ended };
     let mut answer = Answer::Done;
     if let Some(client) = nfs_id {
-        let mut session = nfs::Session::start(&service, &share, (client, connection), waiter).await;
+        let mut session = nfs::Session::start(&service, &share, (client, connection)).await;
         while let Some(session) = &mut session
             && let Some(request) = line.next(&answer).await
         {
@@ -41,7 +41,7 @@ pub(crate) async fn serve(service: Arc<Service>, client: UnixStream, ended: Canc
         }
     } else {
         let session = service.start_session((ClientGuid::from_u128(rand::random()), connection), "model", None, None).await.ok()?;
-        let caller = Caller { service: Arc::clone(&service), session, token: Arc::new(Token::anonymous()), waiter };
+        let caller = Caller::silent(Arc::clone(&service), session, Arc::new(Token::anonymous()), files::Request::of_node());
         let mut session = Session { caller, share, open: None };
         while let Some(request) = line.next(&answer).await {
             answer = session.carry_out(request).await.unwrap_or_else(answer_of);
@@ -82,7 +82,7 @@ fn answer_of(error: Error) -> Answer {
     }
 }
 
-impl Session<'_> {
+impl Session {
     async fn carry_out(&mut self, request: Request) -> Result<Answer> {
         let (open, all) = (self.open.clone(), ShareAccess::READ | ShareAccess::WRITE | ShareAccess::DELETE);
         let (open, caller) = (|| open.expect("the client has a file open"), &mut self.caller);

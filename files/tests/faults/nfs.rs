@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use files::posix::{Inode, OpenRequest};
-use files::{AccessMask, Caller, Error, Name, Open, PosixOpen, Result, Service, Share, ShareAccess, SilentWaiter, WriteAt};
+use files::{AccessMask, Caller, Error, Name, Open, PosixOpen, Result, Service, Share, ShareAccess, WriteAt};
 use identity::auth::{ServerNames, Users};
 use identity::{Accounts, Token};
 use lease::{ClientGuid, ConnectionId, CreateGuid, LastingOpen};
@@ -25,8 +25,8 @@ enum Held {
     TakenOver(LastingOpen),
 }
 
-pub(crate) struct Session<'a> {
-    caller: Caller<'a>,
+pub(crate) struct Session {
+    caller: Caller<'static>,
     share: Arc<Share>,
     /// The names of the client's opens begin with this number.
     client: u64,
@@ -37,14 +37,13 @@ fn name_of_open(client: u64, number: u64) -> CreateGuid {
     CreateGuid::from_u128(u128::from(client) << 64 | u128::from(number))
 }
 
-impl<'a> Session<'a> {
+impl Session {
     /// Starts the client's session, and takes over the open that it has from an earlier one.
     pub(crate) async fn start(
         service: &Arc<Service>,
         share: &Arc<Share>,
         (client, connection): (u64, ConnectionId),
-        waiter: &'a mut SilentWaiter,
-    ) -> Option<Session<'a>> {
+    ) -> Option<Session> {
         let share = share.for_posix(Accounts { names: &ServerNames::new("model"), users: &Users::default(), domain: None })?;
         let (guid, names) = (ClientGuid::from_u128(client.into()), (name_of_open(client, 0), name_of_open(client, u64::MAX)));
         let previous = service.holdings(guid, names, None).await.ok()?.opens.iter().find_map(|open| open.session);
@@ -59,7 +58,7 @@ impl<'a> Session<'a> {
         for open in opens {
             service.close_unused(session, open.id).await.ok()?;
         }
-        let caller = Caller { service: Arc::clone(service), session, token: Arc::new(Token::anonymous()), waiter };
+        let caller = Caller::silent(Arc::clone(service), session, Arc::new(Token::anonymous()), files::Request::of_node());
         Some(Session { caller, share, client, held })
     }
 

@@ -119,8 +119,7 @@ async fn incarnation(
     clients: &UnixListener,
     present: &watch::Sender<Option<Arc<Service>>>,
 ) {
-    let Ok((service, mut notices)) = Service::start(Arc::clone(shares), near.clone(), options.clone(), CONTENDED_PAUSE).await
-    else {
+    let Ok((service, mut notices)) = Arc::clone(shares).start_service(near.clone(), options.clone(), CONTENDED_PAUSE).await else {
         return tokio::time::sleep(HEARTBEAT).await;
     };
     present.send_replace(Some(Arc::clone(&service)));
@@ -129,7 +128,7 @@ async fn incarnation(
         tokio::select! {
             // Model clients cache nothing, so they get no breaks. One whose open is lost stays, and its requests fail.
             notice = notices.recv() => if notice.is_none() { break },
-            Ok((client, _)) = clients.accept() => drop(tokio::spawn(front::serve(Arc::clone(&service), client, ended.clone()))),
+            Ok((client, _)) = clients.accept() => drop(tokio::spawn(front::serve(Arc::clone(shares), Arc::clone(&service), client, ended.clone()))),
         }
     }
     present.send_replace(None);

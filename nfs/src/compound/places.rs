@@ -99,7 +99,7 @@ impl Compound {
 
     /// A share, if it is exported to this client now.
     pub(super) fn exported(&self, id: u64, user: &Credential) -> Result<Arc<Share>> {
-        let slot = self.life.service.shares.with_id(id).ok_or(Status::STALE)?;
+        let slot = self.life.shares.with_id(id).ok_or(Status::STALE)?;
         Status::ACCESS.when(!self.is_exported(&slot.config()))?;
         let Some(served) = slot.served_now() else {
             // The client waits for storage that is away, as it would for the server.

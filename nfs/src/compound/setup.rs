@@ -206,7 +206,7 @@ impl Compound {
         for other in others.iter().filter(|_| !is_outdated) {
             self.life.end(other).await;
         }
-        if is_outdated || !client.confirm(&self.life.service).await? {
+        if is_outdated || !client.confirm(&self.life.service, &self.life.shares).await? {
             self.life.forget(client);
             return Err(Status::STALE_CLIENTID);
         }

@@ -1,82 +1,42 @@
-//! The file service's view of a running operation.
+//! Takes up what the file service reports of a running operation.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use files::{Audited, Departure, NoRoom, Origin, SessionTraffic, Waiter};
-use lease::{CreateGuid, Delegation, FileKey, NfsRequest, OpenId, RequestKey};
-use tokio_util::sync::CancellationToken;
+use files::{Audited, NoRoom, Progress, Waiter};
+use lease::{FileKey, OpenId};
 
 use super::delegations::Wish;
 use crate::client::Client;
-use crate::connection::Peer;
 use crate::credential::Credential;
 use crate::delegation::{Delegated, Stage};
 use crate::state::Part;
 
 /// The server's side of one operation while the file service carries it out.
 #[derive(Debug)]
-pub(super) struct Patience {
-    pub(super) peer: Arc<Peer>,
-    pub(super) cancel: CancellationToken,
-    pub(super) departure: Departure,
+pub(super) struct OperationWaiter {
     pub(super) audited: Vec<Audited>,
     pub(super) no_room: Option<NoRoom>,
-    pub(super) client: Arc<Client>,
-    pub(super) credential: Arc<Credential>,
-    pub(super) request: Option<NfsRequest>,
-    pub(super) key: Option<RequestKey>,
     pub(super) has_sent_key: bool,
-    /// None once the table has granted it.
-    pub(super) wish: Option<Wish>,
     /// The table may have an open that the node does not know. A new session reads all opens anew.
     pub(super) needs_new_session: AtomicBool,
+    client: Arc<Client>,
+    credential: Arc<Credential>,
+    /// None once the table has granted it.
+    wish: Option<Wish>,
 }
 
-impl Waiter for Patience {
-    fn may_reuse_lookups(&self) -> bool {
-        true
-    }
-
-    fn disconnect(&self) {
-        self.needs_new_session.store(true, Ordering::Relaxed);
-    }
-
-    fn origin(&self) -> Option<&Origin> {
-        Some(&self.peer.origin)
-    }
-
-    fn traffic(&self) -> Option<&SessionTraffic> {
-        Some(&self.client.traffic)
-    }
-
-    fn cancellation(&self) -> CancellationToken {
-        self.cancel.clone()
-    }
-
-    fn departure(&self) -> Option<&Departure> {
-        Some(&self.departure)
-    }
-
-    /// The operation finishes during a drain, so that its client gets the reply.
-    fn note_made(&mut self) {
-        self.departure.of_address = CancellationToken::new();
-    }
-
-    fn nfs_request(&self) -> Option<NfsRequest> {
-        self.request
-    }
-
-    fn request_key(&self) -> Option<RequestKey> {
-        self.key
-    }
-
-    fn note_key_sent(&mut self) {
-        self.has_sent_key = true;
-    }
-
-    fn wanted_delegation(&self) -> Option<(CreateGuid, Delegation)> {
-        self.wish.map(|wish| (self.client.id.name_of_open(&wish.other, 0), wish.kind))
+impl OperationWaiter {
+    pub(super) fn new(client: Arc<Client>, credential: Arc<Credential>, wish: Option<Wish>) -> OperationWaiter {
+        OperationWaiter {
+            audited: Vec::new(),
+            no_room: None,
+            has_sent_key: false,
+            needs_new_session: false.into(),
+            client,
+            credential,
+            wish,
+        }
     }
 
     fn note_delegated(&mut self, file: FileKey, open: OpenId) {
@@ -91,12 +51,25 @@ impl Waiter for Patience {
             watch: Arc::default(),
         });
     }
+}
 
-    fn note_no_room(&mut self, cause: NoRoom) {
-        self.no_room = Some(cause);
+impl Waiter for OperationWaiter {
+    fn note(&mut self, progress: Progress<'_>) {
+        match progress {
+            Progress::KeySent => self.has_sent_key = true,
+            Progress::Delegated(file, open) => self.note_delegated(file, open),
+            Progress::NoRoom(cause) => self.no_room = Some(cause),
+            Progress::Audited(audited) => self.audited.push(audited),
+            Progress::Parked
+            | Progress::SlowStorage
+            | Progress::Asking
+            | Progress::Granted(..)
+            | Progress::NameTaken(_)
+            | Progress::Closing(_) => {}
+        }
     }
 
-    fn note_audited(&mut self, audited: Audited) {
-        self.audited.push(audited);
+    fn disconnect(&self) {
+        self.needs_new_session.store(true, Ordering::Relaxed);
     }
 }

@@ -71,7 +71,7 @@ impl Request {
         } else if let Some(hash) = replies.keep(call.hash, shared, &machine.budget, self.has_key()) {
             call.life.service.forget_request_later(hash);
         }
-        let (used, budget) = call.life.service.shares.table_in_use();
+        let (used, budget) = call.life.shares.table_in_use();
         if self.has_key() && used > budget / 4 {
             for hash in call.life.machines.replies.shed() {
                 call.life.service.forget_request_later(hash);

@@ -43,7 +43,7 @@ pub(crate) struct Machine {
     pub(super) locks: Locks,
     /// The ids of the shares that it has used.
     pub(crate) shares: Mutex<BTreeSet<u64>>,
-    pub(crate) traffic: SessionTraffic,
+    pub(crate) traffic: Arc<SessionTraffic>,
     last_request: Mutex<Instant>,
     pub(super) budget: Arc<budget::Client>,
     _charged: Vec<Charged>,
@@ -71,7 +71,7 @@ impl Machine {
             recent_reads: RecentReads::default(),
             locks: Locks::default(),
             shares: Mutex::default(),
-            traffic: SessionTraffic::default(),
+            traffic: Arc::default(),
             last_request: Instant::now().into(),
             _charged: budget.charge_session(false)?,
             budget,
@@ -88,7 +88,7 @@ impl Machine {
 
     /// Its entry of `tenure session list`.
     pub(crate) fn listed(&self, life: &Life) -> Option<pb::SessionEntry> {
-        let name = |share: &u64| Some(life.service.shares.with_id(*share)?.config().name.clone());
+        let name = |share: &u64| Some(life.shares.with_id(*share)?.config().name.clone());
         Some(pb::SessionEntry {
             id: self.session()?.get(),
             user: self.user_in_table(),
@@ -139,7 +139,7 @@ impl Life {
     }
 
     pub(super) fn offers_nfs3_to(&self, client: IpAddr) -> bool {
-        self.service.shares.iter().map(|slot| slot.config()).any(|share| share.nfs3 && share.exports_to(client))
+        self.shares.iter().map(|slot| slot.config()).any(|share| share.nfs3 && share.exports_to(client))
     }
 
     /// A machine's session in the table. Its start ends the machine's sessions on former nodes, so

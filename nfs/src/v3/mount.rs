@@ -112,7 +112,7 @@ impl Task for Wanted<'_> {
 
 /// Appends the shares that the client can mount with NFS 3, each with its networks.
 fn list_exports<'a>(call: &Incoming, out: &'a mut Vec<u8>) -> &'a mut Vec<u8> {
-    let shares = call.life.service.shares.iter().map(|slot| slot.config());
+    let shares = call.life.shares.iter().map(|slot| slot.config());
     for share in shares.filter(|share| share.nfs3 && share.browseable && share.exports_to(call.peer.client.ip())) {
         let by_name = [format!("/{}", share.name)];
         for path in if share.nfs_paths.is_empty() { &by_name[..] } else { &share.nfs_paths } {

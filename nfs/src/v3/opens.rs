@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use files::posix::{Inode, OpenRequest, TRANSIENT_OPEN_IDLE};
-use files::{AccessMask, Caller, Error, Open, PosixOpen, Share, ShareAccess, SilentWaiter};
+use files::{AccessMask, Caller, Error, Open, PosixOpen, Request, Share, ShareAccess};
 use identity::Token;
 use lease::nfs3::{LockId, deny_mode_names};
 use lease::{CreateGuid, FileKey, NlmKey, OpenId, Rejection};
@@ -305,9 +305,8 @@ impl Life {
         transient: Arc<TransientOpen>,
         following: Option<Following>,
     ) {
-        let waiter = &mut SilentWaiter;
         let Some(session) = machine.session() else { return };
-        let caller = &mut Caller { service: Arc::clone(&self.service), session, token: Arc::new(Token::anonymous()), waiter };
+        let caller = &mut Caller::silent(Arc::clone(&self.service), session, Arc::new(Token::anonymous()), Request::of_node());
         loop {
             let stays = following.is_some() && !transient.has_unsynced_writes.load(Ordering::SeqCst) && transient.is_usable();
             let idle = if stays { Duration::ZERO } else { transient.last_use.lock().elapsed() };

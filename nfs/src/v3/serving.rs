@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use files::posix::{FileType, Inode};
-use files::{Audited, Caller, Departure, NfsSecurity, NoRoom, Origin, SessionTraffic, Share, ShareSpec, Waiter, waits};
+use files::{Audited, Caller, Departure, Needs, NfsSecurity, NoRoom, Progress, Share, ShareSpec, Waiter, waits};
 use lease::{FileKey, NfsRequest, RequestKey};
 use tokio_util::sync::CancellationToken;
 
@@ -74,59 +74,20 @@ pub(super) struct Attempt<'a> {
     found: Vec<Inode>,
 }
 
-/// The file service's view of one try.
-#[derive(Debug)]
+/// What the file service has reported of one try.
+#[derive(Debug, Default)]
 struct AttemptWaiter {
-    peer: Arc<Peer>,
-    machine: Arc<Machine>,
-    cancel: CancellationToken,
-    departure: Departure,
-    request: Option<NfsRequest>,
-    key: Option<RequestKey>,
     audited: Vec<Audited>,
     no_room: Option<NoRoom>,
 }
 
 impl Waiter for AttemptWaiter {
-    fn may_reuse_lookups(&self) -> bool {
-        true
-    }
-
-    fn origin(&self) -> Option<&Origin> {
-        Some(&self.peer.origin)
-    }
-
-    fn traffic(&self) -> Option<&SessionTraffic> {
-        Some(&self.machine.traffic)
-    }
-
-    fn cancellation(&self) -> CancellationToken {
-        self.cancel.clone()
-    }
-
-    fn departure(&self) -> Option<&Departure> {
-        Some(&self.departure)
-    }
-
-    /// The request finishes during a drain, so that its client gets the reply.
-    fn note_made(&mut self) {
-        self.departure.of_address = CancellationToken::new();
-    }
-
-    fn nfs_request(&self) -> Option<NfsRequest> {
-        self.request
-    }
-
-    fn request_key(&self) -> Option<RequestKey> {
-        self.key
-    }
-
-    fn note_no_room(&mut self, cause: NoRoom) {
-        self.no_room = Some(cause);
-    }
-
-    fn note_audited(&mut self, audited: Audited) {
-        self.audited.push(audited);
+    fn note(&mut self, progress: Progress<'_>) {
+        if let Progress::Audited(audited) = progress {
+            self.audited.push(audited);
+        } else if let Progress::NoRoom(cause) = progress {
+            self.no_room = Some(cause);
+        }
     }
 }
 
@@ -155,7 +116,7 @@ impl Incoming {
 
     /// The machine of a request on a share. A refused sender gets none, and so costs no memory.
     pub(super) fn machine_for(&self, task: &impl Task) -> Result<Arc<Machine>> {
-        let share = self.life.service.shares.with_id(task.share()?).ok_or(Status::STALE)?;
+        let share = self.life.shares.with_id(task.share()?).ok_or(Status::STALE)?;
         self.check_share(&share.config())?;
         self.life.machine_at(self.peer.client.ip(), self.peer.server)
     }
@@ -184,7 +145,7 @@ impl Incoming {
         let status = done.as_ref().err().copied().unwrap_or(Status::OK);
         if let Some(machine) = machine {
             machine.traffic.count(begun.elapsed(), waits);
-            if let Some(share) = self.life.service.shares.with_id(task.share()?).and_then(|slot| slot.served_now()) {
+            if let Some(share) = self.life.shares.with_id(task.share()?).and_then(|slot| slot.served_now()) {
                 share.traffic().count(Some(begun.elapsed()), status.fault());
             }
         }
@@ -211,7 +172,7 @@ impl Incoming {
         // A request that has waited must not start a session at a node that its client has left.
         Status::DELAY.when(self.peer.hurry.is_cancelled() && machine.session().is_none())?;
         let id = task.share()?;
-        let served = self.life.service.shares.with_id(id).ok_or(Status::STALE)?.served_now().ok_or(Status::DELAY)?;
+        let served = self.life.shares.with_id(id).ok_or(Status::STALE)?.served_now().ok_or(Status::DELAY)?;
         let share = self.life.view_for(&served, &self.credential).ok_or(Status::ACCESS)?;
         let token = self.credential.token_on(&share, self.peer.client.ip()).await?;
         let session = self.life.session_of(machine).await?;
@@ -222,19 +183,18 @@ impl Incoming {
         }
         let request = self.request();
         let key = RequestKey { client: request.client.guid(), hash: request.hash, slot: request.hash, session: Some(session) };
-        let mut waiter = AttemptWaiter {
-            peer: Arc::clone(&self.peer),
-            machine: Arc::clone(machine),
-            cancel: cancel.clone(),
-            departure: Departure { of_address: self.peer.hurry.clone(), of_client: machine.has_left.clone() },
-            request: task.has_key().then_some(request),
+        let request = files::Request {
+            traffic: Some(Arc::clone(&machine.traffic)),
+            needs: Needs { reuses_lookups: true, ..Needs::default() },
+            of_nfs: task.has_key().then_some(request),
             key: task.has_key().then_some(key),
-            audited: Vec::new(),
-            no_room: None,
+            departure: Some(Departure { of_address: self.peer.hurry.clone(), of_client: machine.has_left.clone() }),
+            ..files::Request::new(self.peer.origin.clone(), cancel.clone())
         };
+        let mut waiter = AttemptWaiter::default();
         let is_admitted = task.is_for_any_user() || share.config().lists_admit(&token);
         let mut attempt = Attempt { call: self, machine, share, found: Vec::new() };
-        let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, waiter: &mut waiter };
+        let caller = &mut Caller { service: Arc::clone(&self.life.service), session, token, request, waiter: &mut waiter };
         let done = if is_admitted { task.run(&mut attempt, caller).await } else { Err(Status::ACCESS) };
         let done = done.map_err(|status| match status {
             _ if self.life.is_of_fence(&attempt.share, status) => Status::DELAY,

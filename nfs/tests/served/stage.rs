@@ -146,7 +146,7 @@ impl Stage {
         shares.replace(self.shares.clone());
         shares.serve_alone().expect("the folders can be served");
         let options = ServerOptions { ttl: PATIENCE, ..ServerOptions::new(id, [self.endpoint.clone()]) };
-        let started = Service::start(shares, self.table.clone(), options, CONTENDED_PAUSE).await;
+        let started = Arc::clone(&shares).start_service(self.table.clone(), options, CONTENDED_PAUSE).await;
         let (service, mut notices) = started.expect("the file service registers");
         let (present, service) = watch::channel(Some(service));
         // The file service passes recalls on while somebody receives its notices.
@@ -156,7 +156,7 @@ impl Stage {
             let listen = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("a free port");
             let (cluster, names, users) = ("test".to_owned(), ServerNames::new("tenure"), Users::default());
             let config = nfs::Config { listen, lease_time, privileged_port: false, cluster, names, users };
-            let of_node = nfs::NodeSettings { domain: self.domain.clone(), is_translated: false };
+            let of_node = nfs::NodeSettings { shares: Arc::clone(&shares), domain: self.domain.clone(), is_translated: false };
             match NfsServer::start_on_node(of_node, config, service.clone(), Arc::clone(&pool)) {
                 // Another test has taken the port meanwhile.
                 Err(error) if error.kind() == ErrorKind::AddrInUse => {}

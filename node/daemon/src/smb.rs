@@ -127,10 +127,11 @@ pub(super) fn start(
     let on_demand = Nfs::beside(front.listen);
     let (pool, names, users) = (Arc::clone(&served.1), front.names.clone(), front.users.clone());
     let domain = front.domain.clone();
+    let shares = Arc::clone(&served.0);
     let started = SmbServer::start_on_node(front, options, served, cluster);
     let started = started.map_err(|error| Failure::Refused(error.to_string()))?;
     let Nfs { listen, is_on_demand, lease_time, privileged_port, is_translated } = config.nfs.unwrap_or(on_demand);
-    let of_node = nfs::NodeSettings { domain, is_translated };
+    let of_node = nfs::NodeSettings { shares, domain, is_translated };
     let of_nfs = nfs::Config { listen, lease_time, privileged_port, cluster: config.cluster.clone(), names, users };
     let nfs = if is_on_demand {
         nfs::NfsServer::start_on_demand(of_node, of_nfs, started.service(), pool)

@@ -122,7 +122,7 @@ impl CatalogNode {
         let Some(front) = self.front() else { return Ok(None) };
         let slot = front.shares.named(&record.name).filter(|slot| slot.is_working());
         let Some(share) = slot.and_then(|slot| slot.served_now()) else { return Ok(None) };
-        let why = match tokio::time::timeout(STORAGE_WITHIN, share.usage(&front.shares, request)).await {
+        let why = match tokio::time::timeout(STORAGE_WITHIN, front.shares.usage(&share, request)).await {
             Ok(Ok(page)) => return Ok(Some(page)),
             Ok(Err(error)) => error.to_string(),
             Err(_) => "the file system does not answer".to_owned(),

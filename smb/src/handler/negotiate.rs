@@ -46,7 +46,7 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     if request.dialects.is_empty() {
         return Err(NtStatus::INVALID_PARAMETER);
     }
-    let lowest = context.life.service.shares.server_rules().min_dialect;
+    let lowest = context.life.shares.server_rules().min_dialect;
     let dialect = best(&request.dialects).filter(|dialect| dialect.0 >= lowest).ok_or(NtStatus::NOT_SUPPORTED)?;
     let wants_channels = request.capabilities.contains(Capabilities::MULTI_CHANNEL) && context.life.pool.may_offer_channels();
     let (cipher, signing, mut contexts) = settle(dialect, &request, wants_channels)?;
@@ -56,7 +56,7 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     let is_nameless = dialect == Dialect::SMB_2_0_2 && request.client_guid == ClientGuid::default();
     let client = if is_nameless { nameless(&connection) } else { request.client_guid };
     let mut capabilities = capabilities(dialect, request.capabilities, cipher);
-    if context.life.service.shares.grant_no_folder_leases() {
+    if context.life.shares.grant_no_folder_leases() {
         // No share would grant a directory lease, and Linux would ask for one in vain before each read of a folder.
         capabilities = capabilities.difference(Capabilities::DIRECTORY_LEASING);
     }
@@ -213,7 +213,7 @@ pub(crate) fn answer_smb1(life: &Life, connection: &Connection, frame: &[u8]) ->
     let offered = Smb1Negotiate::decode(frame)?;
     let dialect = if offered.smb_2_wildcard {
         Dialect::WILDCARD
-    } else if offered.smb_2_002 && Dialect::SMB_2_0_2.0 >= life.service.shares.server_rules().min_dialect {
+    } else if offered.smb_2_002 && Dialect::SMB_2_0_2.0 >= life.shares.server_rules().min_dialect {
         Dialect::SMB_2_0_2
     } else {
         return Ok(None);

@@ -71,7 +71,7 @@ async fn borrow(context: &mut Context, id: OpenId, seal: Option<Seal>) -> Result
             Ok(Some(Arc::new(Open::new(file, tree.id, context.header.channel_sequence()))))
         }
         Some(OldHandle::Lost(path)) => {
-            service.note_lost_open(share, id, path.as_deref());
+            share.note_lost_open(&service, id, path.as_deref());
             Err(NtStatus::FILE_FORCED_CLOSED)
         }
         Some(OldHandle::Stranded { .. }) | None => Ok(None),

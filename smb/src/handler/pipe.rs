@@ -1,6 +1,6 @@
 //! Requests about named pipes, which come on a tree connect to IPC$.
 
-use files::Waiter as _;
+use files::{Progress, Waiter as _};
 use tokio::sync::OwnedMutexGuard;
 
 use super::{Answer, ioctl, malformed, transfer};
@@ -75,7 +75,7 @@ pub(super) async fn answer(context: &mut Context, pipes: &Pipes, message: &[u8],
 async fn find(context: &mut Context, pipes: &Pipes, id: FileId, bytes: u32) -> Result<OwnedMutexGuard<Pipe>, NtStatus> {
     transfer::check(context, bytes)?;
     // A lookup may wait for a domain controller.
-    context.note_parked();
+    context.note(Progress::Parked);
     Ok(pipes.get(context.open_id(id)?)?.lock_owned().await)
 }
 
@@ -83,7 +83,7 @@ async fn find(context: &mut Context, pipes: &Pipes, id: FileId, bytes: u32) -> R
 async fn write(context: &Context, pipe: &mut Pipe, bytes: &[u8]) -> Result<(), NtStatus> {
     let session = context.session()?;
     let client = Client { token: &session.token(), user: session.user_name(), address: &context.connection.peer };
-    pipe.write((&context.life.config, &context.life.service.shares), client, bytes).await
+    pipe.write((&context.life.config, &context.life.shares), client, bytes).await
 }
 
 /// Takes the next message, and waits while the pipe is empty (MS-SMB2 3.3.5.12).

@@ -59,7 +59,7 @@ async fn list(context: &mut Context, open: &Open, request: QueryDirectoryRequest
             let push = |(page, capabilities): &mut (directory::Listing, _), entry, finder: &_| {
                 page.push_for_mac(&of_entry(entry), finder, *capabilities)
             };
-            Box::pin(open.list_for_mac(caller, request, (page, capabilities), push)).await.map(|(page, _)| page)
+            Box::pin(open.list_with_finder_info(caller, request, (page, capabilities), push)).await.map(|(page, _)| page)
         }
         None => open.list(caller, &request, page, |page, entry| page.push(&of_entry(entry))).await,
     };

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use files::posix::SpecialKind;
-use files::{FOLDER_MARK, FileError, JUNCTION_MARK, Kind, SmbPath, SpecialFile, WINDOWS_TARGET, without_private_characters};
+use files::{FOLDER_MARK, FileError, JUNCTION_MARK, Kind, NT_TARGET, SmbPath, SpecialFile, without_private_characters};
 
 use crate::ntstatus::status;
 use crate::open::Open;
@@ -39,7 +39,7 @@ pub(super) fn to_host(buffer: &[u8], place: Place<'_>) -> Result<SpecialFile, Nt
         }
         ReparsePoint::Junction(_) if place.kind == Kind::File => return Err(NtStatus::NOT_A_DIRECTORY),
         ReparsePoint::Junction(target) => {
-            Some(with_slashes(&target)).filter(|text| text.starts_with(WINDOWS_TARGET)).ok_or(invalid)? + JUNCTION_MARK
+            Some(with_slashes(&target)).filter(|text| text.starts_with(NT_TARGET)).ok_or(invalid)? + JUNCTION_MARK
         }
         ReparsePoint::NfsSymlink(target) => target,
         ReparsePoint::Pipe => return other(SpecialKind::Pipe),
@@ -60,7 +60,7 @@ fn link_text(target: String, is_relative: bool, place: Place<'_>) -> String {
         (Some(rest), true) => "../".repeat(place.path.names().len().saturating_sub(1)) + if rest.is_empty() { "." } else { rest },
         // Linux 6.12 leaves out the first separator of an absolute target.
         (None, false) => format!("/{target}"),
-        (Some(_), false) if target.starts_with(WINDOWS_TARGET) && place.kind == Kind::Directory && !place.is_posix => {
+        (Some(_), false) if target.starts_with(NT_TARGET) && place.kind == Kind::Directory && !place.is_posix => {
             target + FOLDER_MARK
         }
         (Some(_), false) | (None, true) => target,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use files::{Purpose, Share, SmbPath, Waiter as _, Wanted};
+use files::{Purpose, Share, SmbPath, Wanted};
 
 use super::names;
 use crate::ntstatus::status;

@@ -4,8 +4,8 @@ mod bind;
 
 use std::sync::Arc;
 
-use files::Waiter as _;
 use files::budget::Kept;
+use files::{Progress, Waiter as _};
 use identity::Token;
 use identity::auth::{Acceptor, Identity, Step};
 use lease::{ClientGuid, SessionId};
@@ -103,7 +103,7 @@ async fn start(
 ) -> Result<SessionFlags, NtStatus> {
     let (connection, id) = (Arc::clone(&context.connection), SessionId::new(context.header.session_id));
     let negotiated = connection.negotiated().ok_or(NtStatus::INVALID_PARAMETER)?;
-    let (anonymous, rules) = (*identity == Identity::Anonymous, context.life.service.shares.server_rules());
+    let (anonymous, rules) = (*identity == Identity::Anonymous, context.life.shares.server_rules());
     let can_encrypt = !anonymous && negotiated.cipher.is_some();
     let encrypt = can_encrypt && (rules.encrypt || rules.prefer_encryption);
     if rules.encrypt && !can_encrypt {
@@ -164,7 +164,7 @@ fn speaks_another_dialect(life: &Life, negotiated: &Negotiated, user: &str) -> b
 async fn advance(context: &mut Context, setup: &mut Setup, token: &[u8]) -> Result<Step, NtStatus> {
     setup.charged.push(context.connection.origin.client.charge(Kept::Logon(token.len())).map_err(over_budget)?);
     // A logon may wait for a domain controller. The breaks of the connection's other sessions must not wait with it.
-    context.note_parked();
+    context.note(Progress::Parked);
     Box::pin(setup.acceptor.advance(&context.connection.peer, token, &context.connection.config.users)).await
 }
 

@@ -41,7 +41,7 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
     let (target, body) = if name.eq_ignore_ascii_case(PIPES) {
         (Target::Pipes(Pipes::default()), response(ShareType::Pipe, ShareCapabilities::empty(), PIPES_ALLOW))
     } else {
-        let named = context.life.service.shares.named(name).map(|slot| (slot, None));
+        let named = context.life.shares.named(name).map(|slot| (slot, None));
         let (slot, home) = named.or_else(|| home(context, &session, name)).ok_or(NtStatus::BAD_NETWORK_NAME)?;
         let connected = connect_to_disk(context, &session, &slot, home).await;
         if slot.config().audit {
@@ -74,7 +74,7 @@ async fn note_return(service: Arc<Service>, session: SessionId, share: ShareId) 
 
 /// The share of home folders, if the client has named a user. With it comes that name, if it is another user's.
 fn home<'a>(context: &Context, session: &Session, name: &'a str) -> Option<(Arc<Slot>, Option<&'a str>)> {
-    let slot = context.life.service.shares.homes().filter(|_| !session.is_anonymous())?;
+    let slot = context.life.shares.homes().filter(|_| !session.is_anonymous())?;
     if session.user_name().rsplit('\\').next().is_some_and(|own| lease::case::same(own, name)) {
         return Some((slot, None));
     }
@@ -89,7 +89,7 @@ async fn connect_to_disk(
 ) -> Result<(Target, TreeConnectResponse), NtStatus> {
     let (config, token) = (slot.config(), session.token());
     let can_encrypt = session.keys.encryption.is_some() && !session.is_anonymous();
-    if !config.lets_in(&token, &context.connection.origin) || config.encrypt && !can_encrypt {
+    if !context.connection.origin.may_enter(&config, &token) || config.encrypt && !can_encrypt {
         slot.traffic().count(None, Some(Fault::Denied));
         return Err(NtStatus::ACCESS_DENIED);
     }

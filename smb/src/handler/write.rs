@@ -1,6 +1,6 @@
 //! WRITE (MS-SMB2 3.3.5.13) and FLUSH (MS-SMB2 3.3.5.11).
 
-use files::{Waiter as _, WriteAt};
+use files::WriteAt;
 use lease::OpenId;
 
 use super::{Answer, malformed, transfer};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use files::{Caller, Share, SilentWaiter};
+use files::{Caller, Request, Share};
 use futures::future::join_all;
 use identity::auth::Users;
 use lease::{OpenId, SessionId};
@@ -42,7 +42,7 @@ pub(crate) async fn follow(users: Users, life: watch::Receiver<Option<Arc<Life>>
 impl Life {
     /// Ends the sessions and tree connects that the present settings would refuse, and gives the other sessions their present groups.
     pub(crate) async fn apply_changes(self: &Arc<Self>) {
-        let (rules, mut closing) = (self.service.shares.server_rules(), Vec::new());
+        let (rules, mut closing) = (self.shares.server_rules(), Vec::new());
         for session in self.all_sessions() {
             if !self.refresh_token(&session) {
                 tracing::info!(user = &*session.user, session = %session.id, "a session ends: its user or the domain was removed, or its user disabled");
@@ -144,12 +144,7 @@ impl Life {
     async fn release(&self, session: &Session, opens: Vec<Arc<Open>>) {
         let release = |open: Arc<Open>| async move {
             self.forget_breaks(session.client, &open);
-            let mut caller = Caller {
-                service: Arc::clone(&self.service),
-                session: session.id,
-                token: session.token(),
-                waiter: &mut SilentWaiter,
-            };
+            let mut caller = Caller::silent(Arc::clone(&self.service), session.id, session.token(), Request::of_node());
             if let Err(error) = open.into_file().release(&mut caller).await {
                 tracing::warn!(session = %session.id, %error, "the close of a disconnected client's open has failed");
             }
@@ -162,6 +157,6 @@ impl Life {
 fn may_stay(session: &Session, tree: &Tree, share: &Share) -> bool {
     let config = share.config();
     !share.is_removed()
-        && session.channels().iter().any(|channel| config.lets_in(&session.token(), &channel.connection.origin))
+        && session.channels().iter().any(|channel| channel.connection.origin.may_enter(&config, &session.token()))
         && (!config.encrypt || tree.encrypts.load(Ordering::Relaxed) || session.usage.is_told_to_encrypt())
 }

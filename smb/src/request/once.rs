@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use files::budget::{Charged, Kept};
-use files::{Share, SmbPath, SpecialFile, Waiter as _};
+use files::{Progress, Share, SmbPath, SpecialFile, Waiter as _};
 use lease::{Alteration, NameChange, RequestKey};
 use tenure_sdk::PendingCall;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -61,6 +61,11 @@ pub(super) struct Records {
 }
 
 impl Context {
+    /// The key of the compound's change, if its client may repeat that.
+    pub(crate) fn request_key(&self) -> Option<RequestKey> {
+        self.compound.related.key
+    }
+
     /// True unless the session has shown that its client is not Linux' kernel.
     pub(crate) fn is_linux(&self) -> bool {
         !self.is_mac() && self.session.as_ref().is_some_and(|session| session.client_traits.kind() == ClientKind::Linux)
@@ -93,7 +98,7 @@ impl Context {
         let turn = if self.is_of_returned_client() { self.turn_of(share, change).await? } else { Turn::First };
         if turn != Turn::First {
             // The record has to end with this reply, even if the repeat fails before it gets there.
-            self.note_key_sent();
+            self.note(Progress::KeySent);
             return Ok(turn == Turn::Done);
         }
         for slot in slots {

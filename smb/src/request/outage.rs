@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use files::{Share, Slot, Waiter as _};
+use files::{Progress, Share, Slot, Waiter as _};
 use tokio::time::sleep;
 
 use super::Context;
@@ -27,7 +27,7 @@ impl Context {
     pub(crate) async fn pause_for_outage(&mut self, share: &Share) -> bool {
         let service = Arc::clone(&self.life.service);
         // Windows expects that status where another client's persistent handle reserves a file.
-        let is_outage = self.is_mac() || service.is_cut_off_from(share) || service.may_miss_files_of(share);
+        let is_outage = self.is_mac() || share.is_cut_off(&service) || share.may_miss_files(&service);
         let can_be_repeated = self.header.command != Command::Close && !self.is_late;
         if self.connection.has_negotiated_posix() || !is_outage || !can_be_repeated || self.begun.elapsed() >= REQUEST_PAUSE_MAX {
             return false;
@@ -37,8 +37,8 @@ impl Context {
             self.connection.hand_over();
             return false;
         }
-        self.note_parked();
-        self.note_slow_storage();
+        self.note(Progress::Parked);
+        self.note(Progress::SlowStorage);
         self.forget_audited();
         self.cancel.run_until_cancelled(sleep(TRY_EVERY)).await.is_some()
     }

@@ -25,7 +25,7 @@ impl Context {
     pub(crate) fn check_settings(&self, share: Option<&Share>) -> Result<(), NtStatus> {
         let Some(session) = self.session.as_ref().filter(|_| self.header.command != Command::SessionSetup) else { return Ok(()) };
         let sealed = self.compound.sealed.is_some();
-        if !sealed && (session.usage.is_told_to_encrypt() || self.life.service.shares.server_rules().encrypt) {
+        if !sealed && (session.usage.is_told_to_encrypt() || self.life.shares.server_rules().encrypt) {
             return Err(NtStatus::ACCESS_DENIED);
         }
         let Some((share, tree)) = share.zip(self.tree.as_ref()) else { return Ok(()) };
@@ -37,15 +37,15 @@ impl Context {
             tree.encrypts.store(true, Ordering::Relaxed);
         }
         let config = share.config();
-        let admitted = config.lets_in(&session.token(), &self.connection.origin);
+        let admitted = self.connection.origin.may_enter(&config, &session.token());
         if admitted && (sealed || !config.encrypt) { Ok(()) } else { Err(NtStatus::ACCESS_DENIED) }
     }
 
     /// Has the client try again after an error that a fence has caused. FLUSH and CLOSE keep theirs, because answered writes may be lost.
     pub(crate) fn as_outage(&self, share: &Share, status: NtStatus) -> NtStatus {
         let is_missing = [NtStatus::OBJECT_NAME_NOT_FOUND, NtStatus::OBJECT_PATH_NOT_FOUND].contains(&status);
-        let is_of_fence = status == NtStatus::UNEXPECTED_IO_ERROR && self.life.service.is_cut_off_from(share)
-            || is_missing && self.life.service.may_miss_files_of(share);
+        let is_of_fence = status == NtStatus::UNEXPECTED_IO_ERROR && share.is_cut_off(&self.life.service)
+            || is_missing && share.may_miss_files(&self.life.service);
         let can_be_repeated = !matches!(self.header.command, Command::Flush | Command::Close);
         if is_of_fence && can_be_repeated { NtStatus::FILE_NOT_AVAILABLE } else { status }
     }

@@ -4,13 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use files::budget::Memory;
-use files::{LinkView, Open, Origin, Purpose, Share, SmbPath, TooManyWaiting, Waiter};
+use files::{Open, Progress, Share, SmbPath, TooManyWaiting, Waiter};
 use lease::OpenId;
-use tokio_util::sync::CancellationToken;
 
 use super::Context;
 use crate::limits::Refusal;
-use crate::session::ClientKind;
 use crate::wire::{Command, NtStatus};
 
 /// How often a request that has not begun looks whether its share answers again.
@@ -64,80 +62,60 @@ impl Context {
     fn leave_room(&mut self) -> bool {
         self.compound.underway.as_mut().is_none_or(|underway| self.connection.note_slow(underway))
     }
+
+    fn set_granted(&self, granted: Option<(OpenId, u64)>) {
+        if let Some(opening) = &self.opening {
+            opening.set_granted(granted);
+        }
+    }
 }
 
 impl Waiter for Context {
-    fn origin(&self) -> Option<&Origin> {
-        Some(&self.connection.origin)
-    }
-
-    fn user(&self) -> Option<&str> {
-        self.session.as_ref().map(|session| session.user_name())
+    fn note(&mut self, progress: Progress<'_>) {
+        match progress {
+            // Breaks may pass the request now, since it may wait for them. Later requests are still
+            // held up, and with them the answers that a client would take for the state after the
+            // break.
+            Progress::Parked => {
+                if let Some(underway) = &mut self.compound.underway {
+                    underway.unanswered = None;
+                }
+            }
+            // STATUS_PENDING gives the client its credits back, and keeps Windows from dropping the
+            // connection after a minute.
+            Progress::SlowStorage => {
+                if self.leave_room() && self.has_interim() {
+                    self.send_interim();
+                }
+            }
+            Progress::KeySent => {
+                if let Some(key) = self.compound.related.key {
+                    self.compound.records.recorded_slot = Some(key.slot);
+                }
+            }
+            Progress::Asking => self.set_granted(None),
+            Progress::Granted(open, index) => self.set_granted(Some((open, index))),
+            Progress::NameTaken(path) => {
+                if let Some(tree) = &self.tree {
+                    tree.saving.note_taken(path);
+                }
+            }
+            Progress::Audited(audited) => self.audited.push(audited),
+            Progress::Closing(open) => {
+                if let Some(session) = &self.session {
+                    self.life.forget_breaks(session.client, open);
+                }
+            }
+            Progress::NoRoom(_) | Progress::Delegated(..) => {}
+        }
     }
 
     fn is_breaking(&self, open: &Open) -> bool {
         self.session.as_ref().is_some_and(|session| self.life.is_breaking(session.client, open))
     }
 
-    fn client(&self) -> Option<&str> {
-        Some(&self.connection.peer)
-    }
-
-    fn traffic(&self) -> Option<&files::SessionTraffic> {
-        self.session.as_ref().map(|session| &session.usage.traffic)
-    }
-
-    fn is_mac(&self) -> bool {
-        self.session.as_ref().is_some_and(|session| session.apple.lock().is_some())
-    }
-
-    fn has_posix_extensions(&self) -> bool {
-        self.posix
-    }
-
-    fn link_view(&self) -> LinkView {
-        let kind = if self.posix {
-            ClientKind::Posix
-        } else if self.is_mac() {
-            ClientKind::Mac
-        } else {
-            self.session.as_ref().map_or(ClientKind::Library, |session| session.client_traits.kind())
-        };
-        kind.link_view()
-    }
-
     fn is_saving(&self, path: &SmbPath) -> bool {
         self.tree.as_ref().is_some_and(|tree| tree.saving.contains(path))
-    }
-
-    fn note_name_taken(&self, path: &SmbPath) {
-        if let Some(tree) = &self.tree {
-            tree.saving.note_taken(path);
-        }
-    }
-
-    fn may_repeat_unflagged(&self) -> bool {
-        self.client_repeats_requests() && self.is_of_returned_client()
-    }
-
-    fn request_key(&self) -> Option<lease::RequestKey> {
-        self.compound.related.key
-    }
-
-    fn note_key_sent(&mut self) {
-        self.compound.records.recorded_slot = self.compound.related.key.map(|key| key.slot).or(self.compound.records.recorded_slot);
-    }
-
-    fn has_sent_key(&self) -> bool {
-        self.compound.records.recorded_slot.is_some()
-    }
-
-    fn purpose(&self) -> Option<Purpose> {
-        self.purpose
-    }
-
-    fn cancellation(&self) -> CancellationToken {
-        self.cancel.clone()
     }
 
     fn has_gone(&self) -> bool {
@@ -148,44 +126,13 @@ impl Waiter for Context {
         self.connection.hand_over();
     }
 
-    /// Lets breaks pass the request, since it may wait for them. Later requests are still held up, and with them the answers that a client would take
-    /// for the state after the break.
-    fn note_parked(&mut self) {
-        if let Some(underway) = &mut self.compound.underway {
-            underway.unanswered = None;
-        }
-    }
-
-    fn note_long_wait(&mut self) -> Result<(), TooManyWaiting> {
+    fn allow_long_wait(&mut self) -> Result<(), TooManyWaiting> {
         self.compound.underway = None;
         self.pend().map_err(|_| TooManyWaiting)
     }
 
     fn unused_response_memory(&mut self) -> Option<&mut Memory> {
         (self.last && !self.compound.has_replies()).then_some(&mut self.compound.memory)
-    }
-
-    /// STATUS_PENDING gives the client its credits back, and keeps Windows from dropping the connection after a minute.
-    fn note_slow_storage(&mut self) {
-        if self.leave_room() && self.has_interim() {
-            self.send_interim();
-        }
-    }
-
-    fn note_granted(&self, granted: Option<(OpenId, u64)>) {
-        if let Some(opening) = &self.opening {
-            opening.set_granted(granted);
-        }
-    }
-
-    fn note_audited(&mut self, audited: files::Audited) {
-        self.audited.push(audited);
-    }
-
-    fn note_closing(&self, open: &Open) {
-        if let Some(session) = &self.session {
-            self.life.forget_breaks(session.client, open);
-        }
     }
 
     fn open(&self, id: OpenId) -> Option<Arc<Open>> {

@@ -1,7 +1,8 @@
 //! How a client uses its session, as operators see it.
 
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use files::SessionTraffic;
@@ -14,7 +15,7 @@ pub(crate) struct Usage {
     told_to_encrypt: AtomicBool,
     encrypts: AtomicBool,
     signs: AtomicBool,
-    pub(crate) traffic: SessionTraffic,
+    pub(crate) traffic: Arc<SessionTraffic>,
 }
 
 impl Default for Usage {

@@ -1,6 +1,6 @@
 //! A new file or folder has its name before its owner and ACL. Until then it is *unfinished*: it
 //! has the sticky bit, and its owner cannot execute it. Users hardly ever choose that mode
-//! (docs/repeats.md).
+//! (docs/intents.md).
 
 use std::os::fd::AsFd;
 

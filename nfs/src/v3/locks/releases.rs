@@ -13,7 +13,6 @@ use lease::{ByteRange, FileKey, NfsClient, NfsOwner, NlmKey, NlmStep, RangeLock,
 
 use super::Verdict;
 use super::decode::{Reboot, Request};
-use super::waits::Client;
 use crate::life::Life;
 use crate::status::{Result, Status};
 use crate::v3::serving::Incoming;
@@ -25,7 +24,7 @@ impl Request {
     /// The table's key of the file. None if its share is removed, and the client has no lock there.
     async fn file_in_table(&self, call: &Incoming) -> Result<Option<FileKey>> {
         let (Some(share), Some(file)) = (self.file.share(), self.file.file()) else { return Ok(None) };
-        if let Some(slot) = call.life.service.shares.with_id(share) {
+        if let Some(slot) = call.life.shares.with_id(share) {
             let share = slot.config();
             Status::ACCESS.when(!call.life.takes_releases_on(Some(&share), call.peer.client))?;
             return Ok(Some(FileKey { volume: share.volume, file, stream: None }));
@@ -39,9 +38,9 @@ impl Request {
         let Some(file) = self.file_in_table(call).await? else { return Ok(Verdict::Granted) };
         let service = Arc::clone(&call.life.service);
         let owners = service.nlm_owners_in(file.clone(), self.host(call), self.owner(call), range).await?;
-        let waiter = &mut Client { origin: call.peer.origin.clone(), cancel: call.peer.hurry.clone() };
+        let request = files::Request::new(call.peer.origin.clone(), call.peer.hurry.clone());
         let session = call.life.machines.session_at(&call.peer).unwrap_or(SessionId::new(0));
-        let mut caller = Caller { service, session, token: Arc::new(Token::anonymous()), waiter };
+        let mut caller = Caller::silent(service, session, Arc::new(Token::anonymous()), request);
         for owner in owners {
             // A node that the client has left could undo what the client has done since.
             Status::DELAY.when(call.peer.hurry.is_cancelled())?;

@@ -6,12 +6,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use files::Caller;
 use files::budget::Kept;
 use files::posix::Inode;
-use files::{Caller, Origin, Waiter};
 use lease::nfs3::Process;
 use lease::{NlmKey, NlmStep, RangeLock, State};
-use tokio_util::sync::CancellationToken;
 
 use super::Verdict;
 use super::decode::{GRANTED, Request};
@@ -23,23 +22,6 @@ use crate::v3::serving::Attempt;
 
 /// How long a granted lock waits for a client that the node cannot call. Linux asks again sooner.
 const CLAIMED_WITHIN: Duration = Duration::from_secs(75);
-
-/// The file service's view of a client outside a request on a share.
-#[derive(Debug)]
-pub(super) struct Client {
-    pub(super) origin: Origin,
-    pub(super) cancel: CancellationToken,
-}
-
-impl Waiter for Client {
-    fn origin(&self) -> Option<&Origin> {
-        Some(&self.origin)
-    }
-
-    fn cancellation(&self) -> CancellationToken {
-        self.cancel.clone()
-    }
-}
 
 /// The task of one wait.
 struct Waiting {
@@ -66,13 +48,13 @@ impl Request {
             return;
         }
         let following = life.nlm_followers.follow(key, &machine.has_left);
-        let mut client = Client { origin: attempt.call.peer.origin.clone(), cancel: following.own.stop.clone() };
+        let request = files::Request::new(attempt.call.peer.origin.clone(), following.own.stop.clone());
         let waiting =
             Waiting { life, machine, following, granted: self.granted_arguments(lock.exclusive), process: self.process() };
         let session = caller.session;
         let token = Arc::clone(&caller.token);
         attempt.machine.tasks.spawn(attempt.call.life.ended.clone().run_until_cancelled_owned(async move {
-            let caller = &mut Caller { service: Arc::clone(&waiting.life.service), session, token, waiter: &mut client };
+            let caller = &mut Caller::silent(Arc::clone(&waiting.life.service), session, token, request);
             let locked = inode.ask_for_lock(caller, (key.owner(), lock), true).await;
             waiting.following.own.answered.cancel();
             if let Err(error) = async {

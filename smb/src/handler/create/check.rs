@@ -76,7 +76,7 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
 
 /// Adds the POSIX extensions and the habits of Linux to an open, as far as its client has them.
 pub(super) fn with_client_traits(wanted: Wanted, context: &Context, request: &CreateRequest<'_>) -> Result<Wanted, NtStatus> {
-    let wanted = if is_of_linux(context, request) { wanted.of_linux() } else { wanted };
+    let wanted = if is_of_linux(context, request) { wanted.may_be_abandoned() } else { wanted };
     let Some(mode) = posix::requested_mode(&request.contexts).map_err(malformed)?.filter(|_| context.posix) else {
         return Ok(wanted);
     };

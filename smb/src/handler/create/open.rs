@@ -5,7 +5,7 @@ use std::time::UNIX_EPOCH;
 
 use files::FileError::{AccessDenied, Exists, NotFound, PathNotFound};
 use files::posix::SpecialKind;
-use files::{AtSpecial, Created, Error, Kind, LinkFollower, Share, SpecialFile, Waiter as _, Wanted};
+use files::{AtSpecial, Created, Error, Kind, LinkFollower, Progress, Share, SpecialFile, Waiter as _, Wanted};
 
 use super::check::check;
 use crate::handler::names;
@@ -111,7 +111,7 @@ async fn open_through_links(
             // Another client has just put a link on the resolved path.
             Err(Refused::AtLink { .. }) => {}
             Err(taken @ Refused::With(NtStatus::OBJECT_NAME_COLLISION)) => {
-                context.note_name_taken(&followed.path);
+                context.note(Progress::NameTaken(&followed.path));
                 return Err(taken);
             }
             opened => return opened.map(Some),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use files::{Created, Error, Reconnecting, Share, Waiter as _, Wanted};
+use files::{Created, Error, Reconnecting, Share, Wanted};
 use lease::{DurableRequest, Rejection};
 
 use super::check::is_of_linux;
@@ -124,7 +124,7 @@ fn report_loss(context: &Context, share: &Share, wanted: &Reconnecting, error: &
     let path = wanted.path.as_ref().map(ToString::to_string);
     if *error == Error::Rejected(Rejection::FileForcedClosed) {
         if let Some(open) = wanted.open {
-            context.life.service.note_lost_open(share, open, path.as_deref());
+            share.note_lost_open(&context.life.service, open, path.as_deref());
         }
         if let Some((session, lease)) = context.session().ok().zip(wanted.lease) {
             context.life.tell_lost_lease(session.home, lease.key);

@@ -1,6 +1,6 @@
 //! Copying on the server: FSCTL_SRV_REQUEST_RESUME_KEY, FSCTL_SRV_COPYCHUNK and FSCTL_SRV_COPYCHUNK_WRITE (MS-SMB2 3.3.5.15.5, 3.3.5.15.6).
 
-use files::{Copied, Extent, Waiter as _};
+use files::{Copied, Extent};
 
 use super::Output;
 use crate::handler::malformed;

@@ -1,0 +1,37 @@
+//! The rules of a share that need no I/O: its settings, who may enter it, and who may do what with
+//! a file. The file service reads the stored permissions, and asks here what they mean.
+//!
+//! | question | start at |
+//! | --- | --- |
+//! | What has the operator set? May this user enter? | [`ShareSpec`] |
+//! | Which rights do a file's ACL and those of its folders give? | [`file`](mod@file) |
+//! | How is an ACL sent and stored? | [`Descriptor`], [`list`] |
+//! | What does a mode mean for an ACL, and an ACL for a mode? | [`model`] |
+
+mod access;
+mod config;
+pub mod descriptor;
+mod export;
+pub mod file;
+mod ids;
+mod inherit;
+pub mod list;
+pub mod model;
+mod recycling;
+mod spec;
+mod standing;
+#[cfg(test)]
+mod tests;
+mod unix;
+pub mod unix_marks;
+mod unix_numbers;
+
+pub use self::config::{PIPES, ShareConfig};
+pub use self::descriptor::Descriptor;
+pub use self::export::{ExportOptions, NfsSecurity, UnknownOption, UnknownSecurity};
+pub use self::ids::{Mapped, OwnerChange, own_ids};
+pub use self::recycling::{BINS, Recycling, has_bins_in, is_of_bins, may_be_parent_of_bins};
+pub use self::spec::{Homes, Protocol, ServerRules, ShareSpec, is_variable, names};
+pub use self::standing::Standing;
+pub use self::unix::{Permissions, UnixRules};
+pub use self::unix_numbers::UnixNumber;

@@ -1,0 +1,84 @@
+//! The settings of a share with Unix permissions, and the identity with which a user acts on it.
+
+use identity::unix::UnixId;
+use identity::{Sid, Token};
+
+/// Which permissions count on a share.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Permissions {
+    /// The access lists that clients set. All files belong to the node's user.
+    Windows,
+    /// The host's owners, modes and POSIX ACLs, and stored access lists within those.
+    Unix,
+}
+
+/// The settings that count only with [`Permissions::Unix`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own, as an operator writes it")]
+pub struct UnixRules {
+    /// These users and groups act as root.
+    pub admins: Vec<Sid>,
+    /// All others act as this user.
+    pub force_user: Option<Token>,
+    /// All users act as guests, unless a user is forced.
+    pub guest_only: bool,
+    /// The primary group of all users, with its gid.
+    pub force_group: Option<(Sid, u32)>,
+    /// That group is forced only on its members.
+    pub forces_only_members: bool,
+    /// The catalog no longer has the forced user or group of this name, so nobody gets in.
+    pub missing_account: Option<String>,
+    /// The bits that a new file may have, and those that it gets in any case.
+    pub file_mode: (u32, u32),
+    /// The bits that a new folder may have, and those that it gets in any case.
+    pub folder_mode: (u32, u32),
+    /// The masks do not limit a folder's default ACL.
+    pub inherit_acls: bool,
+    /// A new file gets its folder's mode in place of the masks.
+    pub inherit_mode: bool,
+    /// Stored lists count even after a change of the Unix permissions, and no POSIX ACL is written for them.
+    pub lists_only: bool,
+    /// A name that begins with a dot does not make a file HIDDEN.
+    pub show_dot_files: bool,
+}
+
+impl Default for UnixRules {
+    fn default() -> UnixRules {
+        let (admins, force_user, force_group, forces_only_members, missing_account) = Default::default();
+        let (inherit_acls, inherit_mode, lists_only, show_dot_files) = Default::default();
+        let (file_mode, folder_mode) = ((0o744, 0), (0o755, 0));
+        UnixRules {
+            admins,
+            force_user,
+            guest_only: false,
+            force_group,
+            forces_only_members,
+            missing_account,
+            file_mode,
+            folder_mode,
+            inherit_acls,
+            inherit_mode,
+            lists_only,
+            show_dot_files,
+        }
+    }
+}
+
+impl UnixRules {
+    /// True if several users act under one uid.
+    pub fn shares_uid(&self) -> bool {
+        self.guest_only || self.force_user.is_some()
+    }
+
+    /// The token with which a user acts. `of_host` has the ids that the host gives a user who has none.
+    pub fn acting(&self, user: &Token, of_host: &[UnixId]) -> Token {
+        let own = if user.is_anonymous() || self.guest_only { Token::of_guest() } else { user.clone().with_ids(of_host) };
+        let is_member = |(sid, gid): &&(Sid, u32)| own.is(sid.as_bytes()) || own.gids().contains(gid);
+        let group = self.force_group.as_ref().filter(|group| !self.forces_only_members || is_member(group));
+        let token = self.force_user.clone().unwrap_or(own);
+        match group {
+            Some((sid, gid)) => token.with_group(sid).with_ids(&[UnixId::Group(*gid)]),
+            None => token,
+        }
+    }
+}

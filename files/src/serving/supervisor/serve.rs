@@ -1,0 +1,107 @@
+//! Serves a share until its folder is no longer the right one, or until the cluster fences this node.
+
+use std::sync::Arc;
+
+use storage::Storage;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use super::{CheckScope, LOOK_EVERY, Supervisor, claim, in_turn};
+use crate::serving::folder::Folder;
+use crate::serving::slot::State;
+use crate::serving::verdict::Relation;
+use crate::share::Share;
+
+impl Supervisor<'_> {
+    /// Waits while a fence keeps the node from the share's mount. Returns the number of suspensions so far.
+    pub(super) async fn await_end_of_fence(&mut self) -> u64 {
+        let mut suspension = self.shares.fencing.suspension.subscribe();
+        let now = *suspension.borrow();
+        if now.lasts() && self.slot.storage() != Some(Storage::Local) {
+            self.report(State { problems: vec![now.cause()], ..State::default() });
+            suspension.wait_for(|now| !now.lasts()).await.ok();
+        }
+        suspension.borrow().count
+    }
+
+    /// Opens a share whose folder has passed all checks, unless another cluster has it.
+    pub(super) async fn begin_serving(
+        &mut self,
+        folder: Folder,
+        relations: &[(&str, Relation)],
+    ) -> storage::Result<Option<(Folder, Arc<Share>)>> {
+        if !self.claim(&folder).await? {
+            return Ok(None);
+        }
+        let share = self.open(&folder).await?;
+        tracing::info!(share = self.slot.config().name, file_system = folder.describe(), "the share is served");
+        self.report(folder.state(&share, relations, self.space(&folder).await));
+        Ok(Some((folder, share)))
+    }
+
+    /// The share is withdrawn when this returns.
+    pub(super) async fn serve(&mut self, mut folder: Folder, share: &Arc<Share>, suspensions: u64, turns: &Semaphore) {
+        let (is_remote, mut suspension) = (folder.abilities.remote, self.shares.fencing.suspension.subscribe());
+        if is_remote {
+            self.shares.fencing.calls.add_volume(share.volume.id(), share.volume.threads().clone());
+        }
+        let (shares, slot, own) = (self.shares, self.slot, self.claimant.clone().filter(|_| !folder.abilities.read_only));
+        let has_claims = own.is_some();
+        let taken = async { Some(claim::until_taken(shares, slot, &share.volume, own?, turns).await) };
+        let check = async {
+            let mut checked = Instant::now();
+            let mut config = slot.config();
+            loop {
+                *slot.registration.storage.lock() = Some(folder.abilities.declared.storage.clone());
+                let previous_config = std::mem::replace(&mut config, slot.config());
+                if !Arc::ptr_eq(&previous_config, &config) && previous_config != config {
+                    share.volume.note_use();
+                }
+                // Only a full check reports a hang. So the node runs one if the read of the
+                // claims is late.
+                let hangs = slot.supervisor_thread.oldest_job().is_some_and(is_late);
+                // The read of the claims also checks the path. Without claims a full check has to.
+                // A share that looks full must not keep the cluster degraded after it has got room.
+                let needs_frequent_checks = !has_claims || slot.state.borrow().space.is_some_and(is_nearly_full);
+                let is_due = shares.is_check_due(&share.volume, checked)
+                    || share.volume.has_cache_to_expire()
+                    || hangs
+                    || needs_frequent_checks && checked.elapsed().as_secs() >= shares.idle_claims_seconds()
+                    || shares.take_check_of_device(folder.identity.0);
+                let scope = if is_due { CheckScope::Full } else { CheckScope::MembersOnly };
+                if let Err(problems) = in_turn(turns, || self.check(&mut folder, share, scope)).await {
+                    return problems;
+                }
+                if is_due {
+                    checked = Instant::now();
+                }
+                tokio::time::sleep(LOOK_EVERY).await;
+            }
+        };
+        let problems = tokio::select! {
+            problems = check => problems,
+            Some(rival) = taken => vec![self.rival.insert(rival).problem()],
+            Ok(cause) = async { suspension.wait_for(|now| now.count != suspensions).await.map(|now| now.cause()) }, if is_remote => vec![cause],
+        };
+        self.report(State { problems, ..State::default() });
+        self.migrated = false;
+        share.withdraw();
+        self.shares.withdrawals.send_replace(());
+    }
+}
+
+/// True if under 4 % of the bytes or of the inodes are free. That includes each share that the
+/// cluster's health reports as full, which it does below 3 %.
+fn is_nearly_full(space: rpc::proto::v1::ShareSpace) -> bool {
+    space.free_bytes < space.size_bytes / 25 || space.free_inodes < space.inodes / 25
+}
+
+fn is_late(begun: std::time::Instant) -> bool {
+    begun.elapsed() >= LOOK_EVERY
+}
+
+pub(super) fn migrate(share: &Share) {
+    if let Err(error) = share.volume.migrate() {
+        tracing::warn!(share = share.config().name, %error, "not all files with named streams have their ids stored; the node tries again at its next start");
+    }
+}
