@@ -24,7 +24,7 @@ mod users;
 use std::fmt;
 
 pub use acceptor::{Acceptor, TOKEN_BYTES_MAX};
-pub use administrator::{Administrator, LogonRefusal, PageRole};
+pub use administrator::{Administrator, LogonRefusal, PageRole, Staff, is_password};
 pub use kerberos::check_keytab;
 pub use kerberos::gss::{GssKey, GssLogon, TicketRefused, user_digest};
 pub use names::ServerNames;

@@ -11,6 +11,7 @@ use lease::{Catalog, case};
 use super::draft::Records;
 use super::edit::{How, changed_list};
 use super::key::Key;
+use super::roles::ROLES;
 use super::shares::{LISTS, names_somebody_else};
 use super::{Draft, Kind, Record, Refusal, from_hex, hex, key, quoted};
 
@@ -53,7 +54,7 @@ impl Draft {
         let only = if let [only] = removed { only.name.as_str() } else { "" };
         for (kind, keys, names, text) in [
             (Kind::Share, &LISTS.map(|key| key.name)[..], names_of(&[Kind::User, Kind::Group]), ""),
-            (Kind::Server, &[key::VIEWERS.name], names_of(&[Kind::User, Kind::Group]), ""),
+            (Kind::Server, &ROLES.map(|key| key.name)[..], names_of(&[Kind::User, Kind::Group]), ""),
             (Kind::User, &["groups"], names_of(&[Kind::Group]), only),
         ] {
             if names.is_empty() || described.contains(&kind) {
@@ -134,13 +135,11 @@ impl Draft {
     /// password. Otherwise a cookie would work again once the change is taken back.
     fn end_web_logons(&mut self) {
         let server = self.single(Kind::Server);
-        let has_lost_viewer = Record::single(&self.base, Kind::Server)
-            .list(key::VIEWERS)
-            .iter()
-            .any(|name| !server.list(key::VIEWERS).contains(name));
+        let former = Record::single(&self.base, Kind::Server);
+        let has_lost_staff = ROLES.iter().any(|role| former.list(role).iter().any(|name| !server.list(role).contains(name)));
         for logon in self.all(Kind::WebLogon) {
-            // The catalog does not know through which entry a user of the domain is a viewer.
-            if has_lost_viewer && logon.flag(key::IS_VIEWER) {
+            // The catalog does not know through which entry a user of the domain has a role.
+            if has_lost_staff && logon.flag(key::IS_VIEWER) {
                 self.delete(Kind::WebLogon, &logon.name);
             }
             let Some(before) = logon.text("user").and_then(|name| Record::find(&self.base, Kind::User, name)) else { continue };

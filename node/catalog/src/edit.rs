@@ -92,7 +92,7 @@ impl Draft {
         self.set_members(&members)
     }
 
-    fn existing(&self, kind: Kind, name: &str) -> Result<Record, Refusal> {
+    pub(super) fn existing(&self, kind: Kind, name: &str) -> Result<Record, Refusal> {
         let missing =
             || if kind.is_single() { String::new() } else { format!(" {}: tenure {} list shows all", quoted(name), kind.name()) };
         self.get(kind, trimmed_name(name))

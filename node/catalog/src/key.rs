@@ -165,6 +165,8 @@ pub const PROBE: &Flag = &Flag::new("probe", true);
 pub const UNKNOWN_USERS_AS_GUESTS: &Flag = &Flag::new("unknown_users_as_guests", false);
 /// Of the server: these users and groups may read the pages in the browser.
 pub const VIEWERS: &Key = &Key::new("viewers", Type::Names);
+/// Of the server: these may also close files there, and give ordinary users new passwords.
+pub const HELP_DESK: &Key = &Key::new("help_desk", Type::Names);
 /// Of the domain.
 pub const WINBIND: &Flag = &Flag::new("winbind", false);
 /// Of the domain.
@@ -175,7 +177,9 @@ pub const LITERAL_PATH: &Flag = &Flag::new("literal_path", false);
 pub const FILES_IMPORTED: &Flag = &Flag::new("files_imported", false);
 /// Of the authority: its rotation goes past the first step.
 pub const PROCEEDS: &Flag = &Flag::new("proceeds", false);
-/// Of a logon in a browser: its user has logged on as a viewer.
+/// Of a logon in a browser: its user was no administrator then.
 pub const IS_VIEWER: &Flag = &Flag::new("is_viewer", false);
+/// Of such a logon: its user belonged to the help desk.
+pub const IS_HELP_DESK: &Flag = &Flag::new("is_help_desk", false);
 /// Of a newcomer: the leader has made it a member.
 pub const ADDED: &Flag = &Flag::new("added", false);

@@ -142,6 +142,7 @@ const OF_SERVER: &[(&str, Type)] = &[
     ("min_dialect", Type::Dialect),
     key::UNKNOWN_USERS_AS_GUESTS.item(),
     (key::VIEWERS.name, key::VIEWERS.of_type),
+    (key::HELP_DESK.name, key::HELP_DESK.of_type),
 ];
 const OF_DOMAIN: &[(&str, Type)] = &[
     ("keytab", Type::Keytab),

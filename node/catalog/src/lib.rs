@@ -57,7 +57,7 @@ pub use nesting::{OF_VOLUME, folder_of};
 pub use purpose::Purpose;
 pub use record::Record;
 pub use retention::snapshots_to_keep;
-pub use roles::viewer_sids;
+pub use roles::{HELP_DESK_SINCE, staff_of};
 pub use snapshots::{Schedule, meets, snapshot_folder};
 pub use suggestion::nearest;
 pub use text::{invisible_character, printable, quoted, trimmed_name};

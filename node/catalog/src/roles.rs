@@ -1,16 +1,24 @@
-//! The two roles of the pages in the browser: administrators and viewers.
+//! The roles of the pages in the browser: administrators, the help desk and viewers.
 
 use identity::Sid;
+use identity::auth::Staff;
 use lease::Catalog;
 
 use super::accounts::{ADMINISTRATORS, group_sids};
+use super::key::Key;
 use super::shares::listed_sid;
 use super::{Draft, Kind, Record, Refusal, key};
 
-/// The users and groups that may read the pages.
-pub fn viewer_sids(catalog: &Catalog) -> Vec<Sid> {
+/// The rule level from which all members know the key `help_desk`.
+pub const HELP_DESK_SINCE: u32 = 28;
+/// The server's keys that give a role.
+pub(super) const ROLES: [&Key; 2] = [key::VIEWERS, key::HELP_DESK];
+
+/// The users and groups that have a role through one of the server's keys.
+pub fn staff_of(catalog: &Catalog) -> Staff {
     let server = Record::single(catalog, Kind::Server);
-    server.list(key::VIEWERS).iter().filter_map(|name| listed_sid(&server, catalog, name)).collect()
+    let sids = |role: &Key| server.list(role).iter().filter_map(|name| listed_sid(&server, catalog, name)).collect();
+    Staff { viewers: sids(key::VIEWERS), help_desk: sids(key::HELP_DESK) }
 }
 
 impl Draft {
@@ -23,7 +31,10 @@ impl Draft {
     /// count as others, because the node cannot list the domain's.
     pub fn keep_an_administrator(&self, author: &str) -> Result<(), Refusal> {
         let may_lose_role = match Record::find(&self.base, Kind::User, author) {
-            Some(_) => self.get(Kind::User, author).is_none_or(|user| !self.is_enabled_administrator(&user)),
+            Some(before) => {
+                Draft::new(self.base.clone()).is_enabled_administrator(&before)
+                    && self.get(Kind::User, author).is_none_or(|user| !self.is_enabled_administrator(&user))
+            }
             None => self.changed().any(|(before, _)| before.is_some_and(|before| before.kind == Kind::Domain)),
         };
         if !may_lose_role || self.all(Kind::User).iter().any(|user| self.is_enabled_administrator(user)) {
@@ -33,5 +44,27 @@ impl Draft {
             "You are the last administrator, and this change could lock you out. First add another user to the group administrators"
                 .to_owned(),
         ))
+    }
+
+    /// Refuses a user whose password the help desk may not set. Whoever sets a password can log on
+    /// with it, so the user must have no role, and must be able to log on already.
+    pub fn check_ordinary_user(&self, name: &str) -> Result<(), Refusal> {
+        let user = self.existing(Kind::User, name)?;
+        let refuse = |why: &str| Err(Refusal::Conflict(format!("Only an administrator can set the password of {user}, who {why}")));
+        if user.flag(key::DISABLED) || user.text("password_hash").is_none() {
+            return refuse("is disabled or has never had one");
+        }
+        let own: Vec<Sid> = group_sids(self, &user).into_iter().chain(user.parsed("sid")).collect();
+        let names_user = |record: &Record, list: &Key| {
+            record.list(list).iter().filter_map(|name| listed_sid(record, self, name)).any(|sid| own.contains(&sid))
+        };
+        let server = self.single(Kind::Server);
+        if self.is_enabled_administrator(&user) || ROLES.iter().any(|role| names_user(&server, role)) {
+            return refuse("has a role in these pages");
+        }
+        if self.all(Kind::Share).iter().any(|share| names_user(share, key::ADMINS)) {
+            return refuse("acts as root on a share");
+        }
+        Ok(())
     }
 }

@@ -13,6 +13,7 @@ use smb::DIALECT_NAMES;
 use super::draft::Records;
 use super::key::{self, Key};
 use super::nesting::{folder_of, place};
+use super::roles::ROLES;
 use super::{Capacity, Draft, Kind, Period, Record, Refusal, exports, quoted, values};
 
 /// The keys that name users and groups.
@@ -38,9 +39,9 @@ pub(super) fn listed(share: &Record) -> impl Iterator<Item = &String> {
     LISTS.into_iter().flat_map(|key| share.list(key))
 }
 
-/// The names in a share's lists, or the server's viewers.
+/// The names in a share's lists, or in the server's roles.
 fn named_accounts(record: &Record) -> impl Iterator<Item = &String> {
-    listed(record).chain(record.list(key::VIEWERS))
+    listed(record).chain(ROLES.into_iter().flat_map(|role| record.list(role)))
 }
 
 impl Draft {

@@ -9,6 +9,7 @@ mod clients;
 mod form;
 mod frame;
 mod gate;
+mod guesses;
 mod key_help;
 mod listing;
 mod logons;
@@ -16,6 +17,7 @@ mod members;
 mod new_share;
 mod nodes;
 mod overview;
+mod own_password;
 mod record_form;
 mod records;
 mod settings;
@@ -59,7 +61,7 @@ pub(super) type Listening = watch::Sender<(Option<Record>, pb::DescribeWebAdminR
 struct Site {
     service: Service,
     surveyor: Surveyor,
-    guesses: logons::Guesses,
+    guesses: guesses::Guesses,
     /// The ids of the last forms that this node has carried out.
     done_forms: Mutex<VecDeque<u64>>,
 }
@@ -85,7 +87,7 @@ enum NotListening {
 pub(super) async fn follow(fences: Arc<FenceNode>) {
     let (service, mut applied) = (Service(Arc::clone(&fences.catalog)), fences.catalog.applied.clone());
     let site =
-        Arc::new(Site { service, surveyor: Surveyor(fences), guesses: logons::Guesses::default(), done_forms: Mutex::default() });
+        Arc::new(Site { service, surveyor: Surveyor(fences), guesses: guesses::Guesses::default(), done_forms: Mutex::default() });
     loop {
         let record = Record::find(&applied.borrow(), Kind::Web, "");
         let changed = async { applied.wait_for(|catalog| Record::find(catalog, Kind::Web, "") != record).await.is_ok() };

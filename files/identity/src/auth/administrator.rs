@@ -29,8 +29,19 @@ pub struct Administrator {
 pub enum PageRole {
     /// The user may only read.
     Viewer,
-    /// The user may also change.
+    /// The user may also close files, and give ordinary users new passwords.
+    HelpDesk,
+    /// The user may change everything.
     Administrator,
+}
+
+/// The users and groups that have a role in the pages without being administrators.
+#[derive(Debug, Clone, Default)]
+pub struct Staff {
+    /// They have [`PageRole::Viewer`].
+    pub viewers: Vec<Sid>,
+    /// They have [`PageRole::HelpDesk`].
+    pub help_desk: Vec<Sid>,
 }
 
 /// Why a logon is refused. The text is for the audit log, since it tells which users exist.
@@ -53,19 +64,31 @@ pub enum LogonRefusal {
     ByDomain(String),
 }
 
+/// True if a typed password has this NT hash.
+pub fn is_password(typed: &str, hash: &[u8; 16]) -> bool {
+    // The library compares two codes in constant time.
+    hmac::Mac::verify_slice(hmac_md5_state(hash, &[]), &hmac_md5(&nt_hash(typed), &[])).is_ok()
+}
+
 fn digest(hash: &[u8; 16]) -> String {
     format!("{:032x}", u128::from_be_bytes(hmac_md5(hash, &[b"administrator"])))
 }
 
-fn role_of(token: &Token, viewers: &[Sid]) -> Option<PageRole> {
+fn role_of(token: &Token, staff: &Staff) -> Option<PageRole> {
+    let is_in = |list: &[Sid]| list.iter().any(|sid| token.is(sid.as_bytes()));
     if token.is_administrator() {
-        return Some(PageRole::Administrator);
+        Some(PageRole::Administrator)
+    } else if is_in(&staff.help_desk) {
+        Some(PageRole::HelpDesk)
+    } else if is_in(&staff.viewers) {
+        Some(PageRole::Viewer)
+    } else {
+        None
     }
-    viewers.iter().any(|viewer| token.is(viewer.as_bytes())).then_some(PageRole::Viewer)
 }
 
 /// The role that this SID alone gives a user of the domain.
-fn role_by_sid(domain: &Domain, sid: &Sid, viewers: &[Sid]) -> Option<PageRole> {
+fn role_by_sid(domain: &Domain, sid: &Sid, staff: &Staff) -> Option<PageRole> {
     let member = Member {
         sid: sid.clone(),
         domain: String::new(),
@@ -74,36 +97,32 @@ fn role_by_sid(domain: &Domain, sid: &Sid, viewers: &[Sid]) -> Option<PageRole> 
         host_ids: Vec::new(),
         is_unknown_to_host: false,
     };
-    role_of(&domain.token(Arc::new(member)), viewers)
+    role_of(&domain.token(Arc::new(member)), staff)
 }
 
 impl Administrator {
-    /// Checks a password. A name without a domain means the local account, if there is one.
-    pub async fn log_on(accounts: Accounts<'_>, client: IpAddr, name: &str, password: &str) -> Result<Administrator, LogonRefusal> {
-        Administrator::log_on_in_any_role(accounts, client, name, password, &[]).await
-    }
-
-    /// Like [`Administrator::log_on`], but also admits the users and groups in `viewers`.
-    pub async fn log_on_in_any_role(
+    /// Checks the password of a user who has a role. A name without a domain means the local
+    /// account, if there is one.
+    pub async fn log_on(
         accounts: Accounts<'_>,
         client: IpAddr,
         name: &str,
         password: &str,
-        viewers: &[Sid],
+        staff: &Staff,
     ) -> Result<Administrator, LogonRefusal> {
         if name.is_empty() || name.chars().count() > USER_NAME_CHARS_MAX || name.contains('\0') {
             return Err(LogonRefusal::Unknown);
         }
-        let typed = nt_hash(password);
         if accounts.users.account(&Query::Name { domain: String::new(), name: name.to_owned() }).is_none() {
             let domain = accounts.domain().ok_or(LogonRefusal::Unknown)?;
-            return Administrator::of_domain(&domain, client, name, &typed, viewers).await;
+            return Administrator::of_domain(&domain, client, name, &nt_hash(password), staff).await;
         }
         let (name, hash) = accounts.users.find(name).ok_or(LogonRefusal::Unknown)?;
-        // The library compares two codes in constant time.
-        hmac::Mac::verify_slice(hmac_md5_state(&hash, &[]), &hmac_md5(&typed, &[])).map_err(|_| LogonRefusal::WrongPassword)?;
+        if !is_password(password, &hash) {
+            return Err(LogonRefusal::WrongPassword);
+        }
         Some(Administrator { name, valid_by: digest(&hash) })
-            .filter(|user| user.role(accounts, viewers).is_some())
+            .filter(|user| user.role(accounts, staff).is_some())
             .ok_or(LogonRefusal::NoAdministrator)
     }
 
@@ -112,7 +131,7 @@ impl Administrator {
         client: IpAddr,
         name: &str,
         hash: &[u8; 16],
-        viewers: &[Sid],
+        staff: &Staff,
     ) -> Result<Administrator, LogonRefusal> {
         let membership = domain.membership();
         let (account, node) = membership.account.as_ref().zip(membership.node.as_ref()).ok_or(LogonRefusal::Unknown)?;
@@ -127,27 +146,22 @@ impl Administrator {
             return Err(LogonRefusal::ByDomain(if problem.is_empty() { refusal_cause(NtStatus(status)) } else { problem }));
         }
         let sids = std::iter::once(&sid).chain(&groups).filter_map(|sid| Sid::decode(sid));
-        let with_roles = sids.filter_map(|sid| Some((role_by_sid(domain, &sid, viewers)?, sid)));
+        let with_roles = sids.filter_map(|sid| Some((role_by_sid(domain, &sid, staff)?, sid)));
         // Of the SIDs with the highest role, the first one counts.
         let (_, valid_by) = with_roles.min_by_key(|(role, _)| Reverse(*role)).ok_or(LogonRefusal::NoAdministrator)?;
         Ok(Administrator { name: format!("{user_domain}\\{user}"), valid_by: valid_by.to_string() })
     }
 
-    /// False once the catalog has taken the role, the password or the account away.
-    pub fn is_valid(&self, accounts: Accounts<'_>) -> bool {
-        self.role(accounts, &[]).is_some()
-    }
-
     /// The user's present role. None once the catalog has taken the role, the password or the
     /// account away.
-    pub fn role(&self, accounts: Accounts<'_>, viewers: &[Sid]) -> Option<PageRole> {
+    pub fn role(&self, accounts: Accounts<'_>, staff: &Staff) -> Option<PageRole> {
         if let Ok(sid) = self.valid_by.parse() {
-            return role_by_sid(&accounts.domain()?, &sid, viewers);
+            return role_by_sid(&accounts.domain()?, &sid, staff);
         }
         let (_, hash) = accounts.users.find(&self.name)?;
         if digest(&hash) != self.valid_by {
             return None;
         }
-        role_of(&accounts.users.known(&self.name)?, viewers)
+        role_of(&accounts.users.known(&self.name)?, staff)
     }
 }

@@ -134,6 +134,13 @@ pub(super) fn add_settings(plan: &mut Plan, kind: Kind, before: Option<&Record>,
         for name in only_in(before, after, key::VIEWERS) {
             plan.step(Effect::Loss, format!("{} can no longer read the pages in the browser", quoted(name)));
         }
+        for name in only_in(after, before, key::HELP_DESK) {
+            let may = "can read the pages in the browser, close files, and set the password of any ordinary user";
+            plan.risk(Effect::Gain, format!("{} {may}", quoted(name)));
+        }
+        for name in only_in(before, after, key::HELP_DESK) {
+            plan.step(Effect::Loss, format!("{} no longer belongs to the help desk", quoted(name)));
+        }
         return add_server(plan, before, after);
     }
     for name in only_in(after, before, "administrators") {

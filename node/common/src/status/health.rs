@@ -14,6 +14,7 @@ use raft::types::NodeId;
 use serde::Serialize;
 use tenure_sdk::AdminError;
 
+pub use self::cluster::AFTER_A_LOSS;
 pub use self::node::{LAG_MAX, SLOW, judge_expiry};
 pub use self::shares::{LISTED_MAX, works};
 pub use self::stopping::losses_by_a_stop;

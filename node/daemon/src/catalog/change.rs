@@ -11,7 +11,7 @@ use raft::Consistency;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use tenure_catalog::history::Author;
-use tenure_catalog::{Capacity, Draft, Kind, OWN_DOMAIN, Record, Refusal, differences, document, key, quoted};
+use tenure_catalog::{Capacity, Draft, HELP_DESK_SINCE, Kind, OWN_DOMAIN, Record, Refusal, differences, document, key, quoted};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::Status;
 
@@ -43,6 +43,8 @@ pub(crate) enum Premise {
     Missing(Record),
     /// The keys that the change sets have the values of this record.
     Unchanged(Record),
+    /// The user of this name is one whose password the help desk may set.
+    OrdinaryUser(String),
 }
 
 impl Premise {
@@ -62,6 +64,7 @@ impl Premise {
                     None => Ok(()),
                 }
             }
+            (Premise::OrdinaryUser(name), _) => Ok(draft.check_ordinary_user(name)?),
             (Premise::Missing(_) | Premise::Unchanged(_), _) => Ok(()),
         }
     }
@@ -141,6 +144,9 @@ impl CatalogNode {
             let manages_gids = |share: &Record| share.list(key::NFS).iter().any(|network| network.contains("manage_gids"));
             if draft.changed().any(|(_, record)| record.is_some_and(manages_gids)) {
                 self.require_level(MANAGE_GIDS_SINCE).await?;
+            }
+            if draft.changed().any(|(_, record)| record.is_some_and(|record| record.text(key::HELP_DESK).is_some())) {
+                self.require_level(HELP_DESK_SINCE).await?;
             }
             let Some(change) = aside(move || draft.into_change(id).map(lease::CatalogChange::into_orders)).await? else {
                 return Ok((catalog, Some(drafted)));

@@ -19,7 +19,7 @@ use tonic::{Request, Status};
 
 use super::form::{Action, Fields, url};
 use super::frame::{Visit, link, success};
-use super::record_form::{field_names, shown_value};
+use super::record_form::{PASSWORD_FIELDS, field_names, new_password_in, shown_value};
 use super::{changes, new_share, records};
 use crate::catalog::{CatalogNode, Premise};
 use crate::own_survey::Surveyor;
@@ -28,6 +28,7 @@ use crate::own_survey::Surveyor;
 const PAGE_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
 
 const REPEATED: &str = "This form was sent before, and its change was made then.";
+const SESSIONS_STAY: &str = "The user's sessions stay open. An administrator can end them on the user's page.";
 /// The forms that a node remembers as carried out.
 const DONE_FORMS_MAX: usize = 1024;
 
@@ -64,9 +65,15 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
     let action = form.action().ok_or_else(|| malformed("action"))?;
     Ok(Outcome::Done(match action {
         Action::Add | Action::Set | Action::Remove => return change(visit, form, action).await,
-        Action::AddMember | Action::RemoveMember | Action::AddViewer | Action::RemoveViewer => {
+        Action::AddMember
+        | Action::RemoveMember
+        | Action::AddViewer
+        | Action::RemoveViewer
+        | Action::AddHelper
+        | Action::RemoveHelper => {
             return change_list(visit, form, action).await;
         }
+        Action::ResetPassword => return reset_password(visit, form).await,
         Action::CreateShare => return Box::pin(create_share(visit, form)).await,
         Action::Undo => {
             let number = form.get("number").parse().map_err(|_| malformed("number"))?;
@@ -144,6 +151,28 @@ async fn drain(visit: &Visit<'_>, node: NodeId) -> Result<Outcome, Status> {
     Ok(Outcome::Leaving(success(&format!("{node} begins to drain. This page shows the result in a moment."), &[])))
 }
 
+/// Fails if a colleague has changed a key that the form changes too. The refusal names all such
+/// keys, because the next Save replaces them all.
+async fn refuse_conflicts(visit: &Visit<'_>, now: &Record, form: &Fields) -> Result<(), Status> {
+    let mut conflicts = Vec::new();
+    for (key, of_type) in now.kind.keys() {
+        let [field, former] = field_names(key);
+        let before = form.get(&former);
+        let present = shown_value(now, key, *of_type);
+        if present != before && form.find(&field).is_some_and(|typed| typed != before && typed != present) {
+            conflicts.push(format!("{key} to {}", quoted(&present)));
+        }
+    }
+    if conflicts.is_empty() {
+        return Ok(());
+    }
+    let mut why = format!("Somebody has changed {} meanwhile.", conflicts.join(", and "));
+    if let Some(author) = changes::last_author_of(visit, now).await? {
+        why = format!("{why} The last change of this {} was by {author}.", now.kind.name());
+    }
+    Err(Status::aborted(format!("{why} Nothing was changed: save again to replace that.")))
+}
+
 /// The settings for the fields that the administrator has changed. `now` is the present record.
 fn settings(now: &Record, form: &Fields) -> Result<Vec<pb::CatalogSetting>, Status> {
     let mut settings = Vec::new();
@@ -153,14 +182,8 @@ fn settings(now: &Record, form: &Fields) -> Result<Vec<pb::CatalogSetting>, Stat
         let Some(typed) = form.find(&field).filter(|typed| *typed != before && *typed != present) else { continue };
         let mut set =
             |key: &str, value: &str| settings.push(pb::CatalogSetting { key: key.to_owned(), values: vec![value.to_owned()] });
-        if present != before {
-            let why = format!(
-                "Somebody has changed {key} to {} meanwhile. Nothing was changed: save again to replace that.",
-                quoted(&present)
-            );
-            return Err(Status::aborted(why));
-        } else if *of_type == Type::Password && (typed.trim().is_empty() || typed != form.get("repeated")) {
-            return Err(Status::invalid_argument("The two passwords differ or are blank. Nothing was changed."));
+        if *of_type == Type::Password {
+            set(key, new_password_in(form)?);
         } else if *key == "members" {
             // A large group would be rewritten for each change of one member.
             let [old, new] = [before, typed].map(|list| list.split([',', ';']).map(str::trim).collect::<BTreeSet<_>>());
@@ -183,6 +206,7 @@ async fn change(visit: &Visit<'_>, form: &Fields, action: Action) -> Result<Outc
         ("Added", Change::Add(record(settings(&new, form)?)), Some(Premise::Missing(new)))
     } else if action == Action::Set {
         let present = records::named(visit, kind, name).await?;
+        refuse_conflicts(visit, &present, form).await?;
         ("Changed", Change::Set(record(settings(&present, form)?)), Some(Premise::Unchanged(present)))
     } else {
         ("Removed", Change::Remove(record(Vec::new())), None)
@@ -191,17 +215,35 @@ async fn change(visit: &Visit<'_>, form: &Fields, action: Action) -> Result<Outc
     if kind == Kind::Share && action == Action::Add && response.awaits_consent == 0 {
         unfenced::warn(&visit.site.node().others, name, &mut response.outcome.get_or_insert_default().warnings).await;
     }
-    Ok(outcome_of(visit, form, &response, format!("{verb} the {} {}.", kind.name(), quoted(name))))
+    let mut done = format!("{verb} the {} {}.", kind.name(), quoted(name));
+    if action == Action::Set && !form.get(PASSWORD_FIELDS[0]).is_empty() {
+        done = format!("{done} {SESSIONS_STAY}");
+    }
+    Ok(outcome_of(visit, form, &response, done))
 }
 
-/// Adds or removes one member of a group, or one viewer.
+/// Sets a password for the help desk. An administrator uses the user's whole form.
+async fn reset_password(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
+    let name = form.get("name");
+    let settings = vec![pb::CatalogSetting { key: "password".to_owned(), values: vec![new_password_in(form)?.to_owned()] }];
+    let change = Change::Set(pb::CatalogRecord { kind: Kind::User.name().to_owned(), name: name.to_owned(), settings });
+    let response = changes::submit(visit, form, Some(change), 0, Some(Premise::OrdinaryUser(name.to_owned()))).await?;
+    Ok(outcome_of(visit, form, &response, format!("Set the password of {}. {SESSIONS_STAY}", quoted(name))))
+}
+
+/// Adds or removes one member of a group or of a role.
 async fn change_list(visit: &Visit<'_>, form: &Fields, action: Action) -> Result<Outcome, Status> {
     let (account, group) = (form.get("account").trim(), form.get("group"));
-    let (verb, sign, preposition) =
-        if matches!(action, Action::AddMember | Action::AddViewer) { ("Added", '+', "to") } else { ("Removed", '-', "from") };
+    let (verb, sign, preposition) = if matches!(action, Action::AddMember | Action::AddViewer | Action::AddHelper) {
+        ("Added", '+', "to")
+    } else {
+        ("Removed", '-', "from")
+    };
     // The users store their groups, and the group administrators needs no record of its own.
     let (kind, name, key, item, list) = if matches!(action, Action::AddMember | Action::RemoveMember) {
         (Kind::User, account, "groups", group, format!("the group {}", quoted(group)))
+    } else if matches!(action, Action::AddHelper | Action::RemoveHelper) {
+        (Kind::Server, "", key::HELP_DESK.name, account, "the help desk".to_owned())
     } else {
         (Kind::Server, "", key::VIEWERS.name, account, "the viewers".to_owned())
     };

@@ -1,10 +1,12 @@
 //! The plan of a change with the button that confirms it, and the page of the last changes.
 
+use std::collections::BTreeMap;
+
 use maud::{Markup, html};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::plan_service_server::PlanService as _;
 use tenure_catalog::plan::is_warning;
-use tenure_catalog::quoted;
+use tenure_catalog::{Record, quoted};
 use tenure_common::output::{clock, count};
 use tonic::{Request, Status};
 
@@ -21,6 +23,8 @@ pub(super) const ASKS_FIRST: &str = "asks";
 pub(super) const ALWAYS: &str = "always";
 /// The field that names the plan to which the administrator has agreed, and the catalog's version.
 const CONSENT: &str = "consent";
+/// The field of the button that leads from a plan back to its form, with all that was typed.
+pub(super) const CANCEL: &str = "cancel";
 
 /// The request for a form. `change` is none if the form undoes a change.
 pub(super) fn request(form: &Fields, change: Option<pb::change_catalog_request::Change>, undo: u64) -> pb::ChangeWithPlanRequest {
@@ -83,19 +87,49 @@ pub(super) fn question(visit: &Visit<'_>, form: &Fields, response: &pb::ChangeWi
             @if has_password { div.fields { (password_inputs("The new password", true)) } }
             button.main { "Confirm" }
             " "
-            a href=(visit.url_with(&[])) { "Cancel" }
+            button name=(CANCEL) value="1" formnovalidate { "Cancel" }
         }
     }
 }
 
+async fn last_changes(visit: &Visit<'_>) -> Result<Vec<pb::PastChange>, Status> {
+    Ok(visit.site.service.list_catalog_changes(Request::new(pb::ListCatalogChangesRequest {})).await?.into_inner().changes)
+}
+
+/// Who has made the last change of this record, if the history shows one.
+pub(super) async fn last_author_of(visit: &Visit<'_>, record: &Record) -> Result<Option<String>, Status> {
+    let start = format!("{record}:");
+    let mut changes = last_changes(visit).await?;
+    changes.retain(|change| change.differences.iter().any(|difference| difference.starts_with(&start)));
+    Ok(changes.into_iter().max_by_key(|change| change.number).map(|change| change.who))
+}
+
+/// The number of the change that this one has undone.
+fn undone_by(change: &pb::PastChange) -> Option<u64> {
+    change.what.strip_prefix("undo change ")?.parse().ok()
+}
+
+/// The changes that are undone, each with the number of its undo. An undo can be undone too.
+fn undone(changes: &[pb::PastChange]) -> BTreeMap<u64, u64> {
+    let undos: BTreeMap<u64, u64> = changes.iter().filter_map(|change| Some((change.number, undone_by(change)?))).collect();
+    let mut undone = BTreeMap::new();
+    for (undo, change) in undos.into_iter().rev() {
+        if !undone.contains_key(&undo) {
+            undone.insert(change, undo);
+        }
+    }
+    undone
+}
+
 pub(super) async fn page(visit: &Visit<'_>) -> Result<Markup, Status> {
-    let changes =
-        visit.site.service.list_catalog_changes(Request::new(pb::ListCatalogChangesRequest {})).await?.into_inner().changes;
+    let changes = last_changes(visit).await?;
+    let undone = undone(&changes);
     let row = |change: pb::PastChange| {
         let unshown = change.records.saturating_sub(change.differences.len() as u64);
         let rest = (unshown > 0)
             .then(|| format!("And {} more. The search does not cover them: see the audit log", count(unshown, "record")));
-        let what = change.differences.iter().cloned().chain(rest).collect::<Vec<_>>().join(". ");
+        let undo = undone_by(&change).map(|number| format!("Undid change {number}"));
+        let what = undo.into_iter().chain(change.differences.iter().cloned()).chain(rest).collect::<Vec<_>>().join(". ");
         Row {
             cells: vec![
                 Cell::number(change.number),
@@ -108,7 +142,9 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Markup, Status> {
         }
     };
     let undo_button = |change: &pb::PastChange| {
-        if change.irreversible.is_empty() {
+        if let Some(undo) = undone.get(&change.number) {
+            html! { span.small { "Undone by change " (undo) } }
+        } else if change.irreversible.is_empty() {
             visit.button("Undo", Action::Undo, &[("number", &change.number.to_string()), (ASKS_FIRST, ALWAYS)])
         } else {
             html! { span.small { "Cannot be undone: " (text(&change.irreversible)) } }

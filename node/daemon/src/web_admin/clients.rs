@@ -59,7 +59,8 @@ pub(super) async fn session_list(visit: &Visit<'_>, node: Option<&str>) -> Resul
 }
 
 pub(super) async fn sessions(visit: &Visit<'_>) -> Result<Markup, Status> {
-    Ok(html! { h1 { "Sessions" } (session_list(visit, None).await?) })
+    let node = visit.query.find("node");
+    Ok(html! { h1 { "Sessions" @if let Some(node) = node { " of " (node) } } (session_list(visit, node).await?) })
 }
 
 /// The list of a file's opens. It searches by the last name alone, because an open may be listed

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use identity::auth::PageRole;
 use sha2::{Digest as _, Sha256};
 
 /// What a form asks for. Its field `action` has the name, as in `add-member`.
@@ -15,6 +16,9 @@ pub(super) enum Action {
     RemoveMember,
     AddViewer,
     RemoveViewer,
+    AddHelper,
+    RemoveHelper,
+    ResetPassword,
     CreateShare,
     Undo,
     TakeSnapshot,
@@ -24,6 +28,19 @@ pub(super) enum Action {
     Drain,
     Resume,
     LogOff,
+}
+
+impl Action {
+    /// The lowest role that may send it.
+    pub(super) fn needs(self) -> PageRole {
+        if self == Action::LogOff {
+            PageRole::Viewer
+        } else if matches!(self, Action::Close | Action::ResetPassword) {
+            PageRole::HelpDesk
+        } else {
+            PageRole::Administrator
+        }
+    }
 }
 
 /// Of two fields with one name the later counts, so a checked box overrides the hidden field before

@@ -101,16 +101,19 @@ pub(super) fn document(title: &str, body: &Markup) -> Markup {
     }
 }
 
-pub(super) fn logon_page(message: &Markup, user: &str) -> Markup {
+/// `next` is the page that the user has asked for.
+pub(super) fn logon_page(message: &Markup, user: &str, next: &str) -> Markup {
     let body = html! {
         main.logon {
             h1 { "Tenure" }
             (message)
             form.fields method="post" action="/logon" {
+                (hidden("next", next))
                 label { "User " input name="user" value=(user) autocomplete="username" autocapitalize="none" required autofocus; }
                 label { "Password " input name="password" type="password" autocomplete="current-password" required; }
                 button.main { "Log on" }
             }
+            p { a href="/password" { "Change your own password" } }
         }
     };
     document("Log on to Tenure", &body)
@@ -122,14 +125,19 @@ pub(super) struct Visit<'a> {
     pub(super) logon: &'a Logon,
     pub(super) path: &'a str,
     pub(super) query: &'a Fields,
-    /// A form that was refused. The page shows its values again.
+    /// A form that was refused or cancelled. The page shows its values again.
     pub(super) refused: Option<&'a Fields>,
 }
 
 impl Visit<'_> {
-    /// False for a viewer. The gate refuses a viewer's forms, so the pages offer none.
+    /// True for an administrator.
     pub(super) fn may_change(&self) -> bool {
         self.logon.role == PageRole::Administrator
+    }
+
+    /// The gate refuses any other form, so the pages offer none.
+    pub(super) fn may(&self, action: Action) -> bool {
+        self.logon.role >= action.needs()
     }
 
     /// The address of this page, with these fields of its query replaced. An empty value removes one.
@@ -156,7 +164,7 @@ impl Visit<'_> {
     /// A button that sends an action with these fields.
     pub(super) fn button(&self, label: &str, action: Action, fields: &[(&str, &str)]) -> Markup {
         html! {
-            @if self.may_change() {
+            @if self.may(action) {
                 form method="post" {
                     (self.form_fields(action))
                     @for (name, value) in fields { (hidden(name, value)) }
@@ -169,7 +177,7 @@ impl Visit<'_> {
     /// A [button](Visit::button) that first shows its consequence and asks to confirm.
     pub(super) fn guarded_button(&self, label: &str, consequence: &str, action: Action, fields: &[(&str, &str)]) -> Markup {
         html! {
-            @if self.may_change() {
+            @if self.may(action) {
                 details.guard {
                     summary { (label) }
                     p { (consequence) }
@@ -183,10 +191,15 @@ impl Visit<'_> {
     pub(super) fn frame(&self, message: &Markup, content: &Markup) -> Markup {
         let config = &self.site.node().config;
         let (current, title) = TABS.into_iter().find(|(path, _)| *path == self.path).unwrap_or(TABS[0]);
+        let role = match self.logon.role {
+            PageRole::Viewer => ", who can only read,",
+            PageRole::HelpDesk => " of the help desk,",
+            PageRole::Administrator => "",
+        };
         let body = html! {
             header {
                 strong { (config.cluster) }
-                span.small { (text(&self.logon.name)) @if !self.may_change() { ", who can only read," } " through " (config.node) }
+                span.small { (text(&self.logon.name)) (role) " through " (config.node) }
                 form method="post" { (self.form_fields(Action::LogOff)) button { "Log off" } }
             }
             nav {

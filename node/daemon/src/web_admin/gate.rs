@@ -10,21 +10,23 @@ use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST, ORIGIN, REFERRER_POLICY, REFRESH, SET_COOKIE,
     X_CONTENT_TYPE_OPTIONS,
 };
-use axum::http::{HeaderMap, Method, StatusCode};
+use axum::http::uri::PathAndQuery;
+use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{MethodRouter, get};
 use cookie::{Cookie, CookieBuilder, SameSite};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use identity::auth::PageRole;
 use maud::{Markup, html};
 use tenure_catalog::{Kind, printable};
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
-use super::form::{Action, Fields};
+use super::form::{Action, Fields, url};
 use super::frame::{Page, Visit, document, failure, logon_page};
-use super::{Site, actions, changes, clients, members, nodes, overview, records, traffic, why};
+use super::{Site, actions, changes, clients, members, nodes, overview, own_password, records, traffic, why};
 use crate::http::SENT_WITHIN;
 
 /// The pages run no script, load nothing from elsewhere, and show in no other site's frame.
@@ -34,7 +36,7 @@ const POLICY: &str =
 const COOKIE_NAME: &str = "__Host-tenure";
 /// A program may post all members of a group, twice.
 const FORM_BYTES_MAX: usize = 16 << 20;
-/// Whoever may change nothing has only two small forms, to log on and to log off.
+/// Only an administrator has large forms.
 const SMALL_FORM_BYTES_MAX: usize = 16 << 10;
 /// A parsed field takes many times the memory of its text. The largest page has a few hundred.
 const FORM_FIELDS_MAX: usize = 10_000;
@@ -58,7 +60,8 @@ pub(super) fn routes(site: Arc<Site>, peer: SocketAddr) -> Router {
     Router::new()
         .route("/style.css", get(style))
         .route("/favicon.ico", get(StatusCode::NO_CONTENT))
-        .route("/logon", get(|| async { shown(StatusCode::OK, logon_page(&html! {}, "")) }).post(log_on))
+        .route("/logon", get(ask_for_logon).post(log_on))
+        .route("/password", get(|| async { shown(StatusCode::OK, own_password::page(&html! {}, "")) }).post(change_password))
         .route("/", behind_logon(|visit| boxed(overview::page(visit))))
         .route("/nodes", behind_logon(|visit| boxed(nodes::page(visit))))
         .route("/shares", behind_logon(|visit| boxed(records::page(visit, Kind::Share))))
@@ -173,8 +176,11 @@ fn logon_cookie(value: String) -> CookieBuilder<'static> {
     Cookie::build((COOKIE_NAME, value)).path("/").secure(true).http_only(true).same_site(SameSite::Lax)
 }
 
-fn to_overview(cookie: &CookieBuilder<'_>) -> Response {
-    ([(SET_COOKIE, cookie.to_string())], Redirect::to("/")).into_response()
+/// Sets the cookie, and leads to `next` if that is a page of this site.
+fn go_on(cookie: &CookieBuilder<'_>, next: &str) -> Response {
+    // A browser reads `//host` and `/\host` as another site.
+    let is_own = next.starts_with('/') && !next[1..].starts_with(['/', '\\']) && next.bytes().all(|byte| byte.is_ascii_graphic());
+    ([(SET_COOKIE, cookie.to_string())], Redirect::to(if is_own { next } else { "/" })).into_response()
 }
 
 fn refuse_foreign(peer: SocketAddr, why: &str) -> Status {
@@ -206,8 +212,13 @@ async fn admit(connection: &Connection, request: Request, make_page: MakePage) -
         None => None,
     };
     let Some(logon) = logon else {
-        let ended = || shown(StatusCode::FORBIDDEN, logon_page(&failure("Your logon has ended, so nothing was changed."), ""));
-        return Ok(if is_form { ended() } else { Redirect::to("/logon").into_response() });
+        let next = uri.path_and_query().map_or("/", PathAndQuery::as_str);
+        if is_form {
+            let why = failure("Your logon has ended, so nothing was changed.");
+            return Ok(shown(StatusCode::FORBIDDEN, logon_page(&why, "", next)));
+        }
+        let query: &[_] = if next == "/" { &[] } else { &[("next", next)] };
+        return Ok(Redirect::to(&url("/logon", query)).into_response());
     };
     let query = &Fields::parse(uri.query().unwrap_or_default().as_bytes());
     let visit = Visit { site, logon: &logon, path: uri.path(), query, refused: None };
@@ -224,12 +235,20 @@ async fn admit(connection: &Connection, request: Request, make_page: MakePage) -
         return Err(refuse_foreign(peer, "it lacks the logon's token"));
     } else if form.action() == Some(Action::LogOff) {
         site.log_off(peer, &logon).await?;
-        return Ok(to_overview(&logon_cookie(String::new()).removal()));
-    } else if !visit.may_change() {
+        return Ok(go_on(&logon_cookie(String::new()).removal(), "/"));
+    } else if logon.role == PageRole::Viewer {
         tracing::warn!(target: "audit", from = %peer, who = logon.name, "a viewer's form was refused");
         return Err(Status::permission_denied("You can only read these pages. Nothing was changed."));
+    } else if form.action().is_some_and(|action| !visit.may(action)) {
+        tracing::warn!(target: "audit", from = %peer, who = logon.name, "a form of the help desk was refused");
+        return Err(Status::permission_denied("Only an administrator can do this. Nothing was changed."));
     }
     Ok(rpc::as_administrator(&logon.name, peer, Box::pin(act(visit, &form, make_page))).await)
+}
+
+async fn ask_for_logon(uri: Uri) -> Response {
+    let query = Fields::parse(uri.query().unwrap_or_default().as_bytes());
+    shown(StatusCode::OK, logon_page(&html! {}, "", query.get("next")))
 }
 
 async fn log_on(State(Connection { site, peer }): State<Connection>, request: Request) -> Response {
@@ -238,13 +257,35 @@ async fn log_on(State(Connection { site, peer }): State<Connection>, request: Re
         Err(status) => return refusal(&status),
     };
     match site.log_on(peer, form.get("user"), form.get("password")).await {
-        Ok(cookie) => to_overview(&logon_cookie(cookie)),
-        Err(status) => shown(code_of(&status), logon_page(&failure(status.message()), form.get("user"))),
+        Ok(cookie) => go_on(&logon_cookie(cookie), form.get("next")),
+        Err(status) => shown(code_of(&status), logon_page(&failure(status.message()), form.get("user"), form.get("next"))),
+    }
+}
+
+async fn change_password(State(Connection { site, peer }): State<Connection>, request: Request) -> Response {
+    let form = match form_in(request, SMALL_FORM_BYTES_MAX).await {
+        Ok(form) => form,
+        Err(status) => return refusal(&status),
+    };
+    // The change goes on if the browser leaves, so that the audit log gets it.
+    let user = form.get("user").to_owned();
+    match rpc::for_caller(async move { site.change_own_password(peer, &form).await }).await {
+        Ok(page) => shown(StatusCode::OK, page),
+        Err(status) if status.code() == Code::DeadlineExceeded => {
+            let why = failure("The servers have not confirmed the change. Try the new password, and then the old one.");
+            shown(code_of(&status), own_password::page(&why, &user))
+        }
+        Err(status) => shown(code_of(&status), own_password::page(&failure(status.message()), &user)),
     }
 }
 
 /// Carries out a form, and shows its page again with the result.
 async fn act<'a>(mut visit: Visit<'a>, form: &'a Fields, make_page: MakePage) -> Response {
+    if form.find(changes::CANCEL).is_some() {
+        visit.refused = Some(form);
+        let page = make_page(&visit).await.unwrap_or_else(|status| failure(status.message()).into());
+        return framed(&visit, StatusCode::OK, &html! { p.message role="status" { "Nothing was changed." } }, &page);
+    }
     let done = timeout(ACTION_WITHIN, actions::run(&visit, form)).await;
     let no_query = Fields::default();
     let (code, message) = match done.unwrap_or_else(|_| Err(Status::deadline_exceeded("the cluster is still working on it"))) {

@@ -3,6 +3,8 @@
 use lease::case::fold;
 use maud::{Markup, html};
 use tenure_common::output::size;
+use unicode_normalization::UnicodeNormalization as _;
+use unicode_normalization::char::is_combining_mark;
 
 use super::frame::{Visit, hidden, link, table_with_titles, text};
 use crate::web::page::title_of;
@@ -64,9 +66,9 @@ impl Listing<'_> {
 
     /// Keeps the rows that match the search, in the order that the query asks for.
     fn arrange<T>(&self, visit: &Visit<'_>, rows: &mut Vec<Row<T>>) {
-        let wanted = fold(visit.query.get("find").trim());
+        let wanted = searchable(visit.query.get("find").trim());
         if !wanted.is_empty() {
-            rows.retain(|row| row.cells.iter().any(|cell| fold(&cell.text).contains(&wanted)));
+            rows.retain(|row| row.cells.iter().any(|cell| searchable(&cell.text).contains(&wanted)));
         }
         if let Some(column) = self.titles().position(|title| title == visit.query.get("sort")) {
             if self.columns[column].ends_with('#') {
@@ -132,6 +134,11 @@ impl Listing<'_> {
             }
         }
     }
+}
+
+/// A text without case and accents, so that `zoe` finds `Zoë`.
+fn searchable(text: &str) -> String {
+    fold(&text.nfd().filter(|letter| !is_combining_mark(*letter)).collect::<String>())
 }
 
 /// A second click reverses the order.

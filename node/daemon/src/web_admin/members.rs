@@ -1,7 +1,8 @@
-//! The members of a group, and the page of the two roles. Each is added and removed by itself.
+//! The members of a group, and the page of the roles. Each is added and removed by itself.
 
 use lease::case;
 use maud::{Markup, html};
+use tenure_catalog::key::Key;
 use tenure_catalog::{ADMINISTRATORS, Kind, Record, key};
 use tonic::Status;
 
@@ -16,7 +17,7 @@ fn add_form(visit: &Visit<'_>, action: Action, group: &str, [label, button]: [&s
     let typed = visit.refused_form(action).map_or("", |form| form.get("account"));
     html! {
         @if visit.may_change() {
-            form.filter method="post" autocomplete="off" autocapitalize="none" {
+            form.filter method="post" autocapitalize="none" {
                 (visit.form_fields(action))
                 (hidden("group", group))
                 (hidden(ASKS_FIRST, "1"))
@@ -33,12 +34,18 @@ fn remove_button(visit: &Visit<'_>, action: Action, group: &str, account: &str) 
 
 /// Lists users, each with the group's name as that user's record has it.
 fn listed<'a>(visit: &Visit<'_>, members: impl Iterator<Item = (&'a str, &'a str)>) -> Markup {
+    let catalog = visit.site.node().applied();
+    let state = |user: &str| match Record::find(&catalog, Kind::User, user) {
+        Some(user) if user.flag(key::DISABLED) => "disabled",
+        Some(user) if user.text("password_hash").is_none() => "no password",
+        Some(_) | None => "",
+    };
     let row = |(user, group): (&'a str, &'a str)| Row {
-        cells: vec![user.to_owned().into()],
+        cells: vec![user.to_owned().into(), state(user).to_owned().into()],
         url: Some(url("/users", &[("name", user)])),
         item: (user, group),
     };
-    let listing = Listing { columns: &["user~", ""], noun: "member", search: &[("find", "Member's name")] };
+    let listing = Listing { columns: &["user~", "state", ""], noun: "member", search: &[("find", "Member's name")] };
     listing.show(visit, members.map(row).collect(), |(user, group)| remove_button(visit, Action::RemoveMember, group, user))
 }
 
@@ -59,12 +66,15 @@ pub(super) async fn roles_page(visit: &Visit<'_>) -> Result<Markup, Status> {
     let catalog = visit.site.node().applied();
     let domain = Record::find(&catalog, Kind::Domain, "");
     let server = Record::single(&catalog, Kind::Server);
-    let viewer_row = |viewer: &String| {
-        let page = [(Kind::User, "/users"), (Kind::Group, "/groups")]
-            .into_iter()
-            .find(|(kind, _)| Record::find(&catalog, *kind, viewer).is_some());
-        let name = page.map_or_else(|| text(viewer), |(_, path)| link(&url(path, &[("name", viewer)]), viewer));
-        vec![name, remove_button(visit, Action::RemoveViewer, "", viewer)]
+    let holders = |role: &Key, remove: Action, if_empty: &str| {
+        let row = |account: &String| {
+            let page = [(Kind::User, "/users"), (Kind::Group, "/groups")]
+                .into_iter()
+                .find(|(kind, _)| Record::find(&catalog, *kind, account).is_some());
+            let name = page.map_or_else(|| text(account), |(_, path)| link(&url(path, &[("name", account)]), account));
+            vec![name, remove_button(visit, remove, "", account)]
+        };
+        table(&["user or group~", ""], server.list(role).iter().map(row), if_empty)
     };
     Ok(html! {
         h1 { "Roles" }
@@ -75,9 +85,13 @@ pub(super) async fn roles_page(visit: &Visit<'_>) -> Result<Markup, Status> {
         }
         (add_form(visit, Action::AddMember, name, ["User to add", "Add administrator"]))
         (listed(visit, administrators))
+        h2 { "Help desk" }
+        p { "They can read every page, close a file, and set the password of a user who has no role. Whoever sets a password can log on with it, so Changes lists each." }
+        (add_form(visit, Action::AddHelper, "", [r"User or group, as support or EXAMPLE\support", "Add to the help desk"]))
+        (holders(key::HELP_DESK, Action::RemoveHelper, "There is no help desk."))
         h2 { "Viewers" }
         p { "They can read every page, and so learn the names and permissions of files. They can change nothing, and read no file's content." }
         (add_form(visit, Action::AddViewer, "", [r"User or group, as support or EXAMPLE\support", "Add viewer"]))
-        (table(&["user or group~", ""], server.list(key::VIEWERS).iter().map(viewer_row), "There is no viewer."))
+        (holders(key::VIEWERS, Action::RemoveViewer, "There is no viewer."))
     })
 }

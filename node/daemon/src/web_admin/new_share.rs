@@ -25,7 +25,7 @@ pub(super) async fn form(visit: &Visit<'_>) -> Result<Markup, Status> {
     let chosen = typed("purpose").parse().unwrap_or(Purpose::Office);
     let field = |name: &str, label: &str, help: &str| html! { label { span { (label) } input name=(name) value=(typed(name)); small { (help) } } };
     Ok(html! {
-        form.record method="post" action=(visit.path) autocomplete="off" autocapitalize="none" {
+        form.record method="post" action=(visit.path) autocapitalize="none" {
             (visit.form_fields(Action::CreateShare))
             (hidden(ASKS_FIRST, "1"))
             div.fields {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 use tenure_catalog::quoted;
 use tenure_common::output::{count, printable};
+use tenure_common::status::health::AFTER_A_LOSS;
 use tenure_common::status::{ClusterReport, MemberReport, or_dash};
 use tonic::Status;
 
@@ -60,7 +61,7 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
     let is_in_service = member.is_in_service();
     let is_needed = report.needs_for_majority(name);
     let (class, state) = match clients.get(name) {
-        _ if !member.up => ("bad", format!("{name} does not answer.")),
+        _ if !member.up => ("bad", format!("{name} does not answer. {AFTER_A_LOSS}")),
         _ if is_in_service => ("", format!("{name} is in service. Drain it before you work on its machine.")),
         // A drained leader passes through this state while it hands its leadership over.
         _ if !member.is_drained() => ("warning", format!("{name} is not ready at this moment.")),
@@ -92,7 +93,12 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
         }
         p.links { (link(&format!("/traffic#{name}"), "Its traffic")) }
         h2 { "Its clients" }
-        (clients::session_list(visit, Some(name)).await?)
+        @if is_in_service {
+            (clients::session_list(visit, Some(name)).await?)
+        } @else {
+            // The page reloads now, and would lose what is typed into the list's search.
+            p.links { (link(&url("/sessions", &[("node", name)]), "List its sessions")) }
+        }
     };
     Ok(Page { content, refresh_seconds: (!is_in_service).then_some(REFRESH_SECONDS) })
 }

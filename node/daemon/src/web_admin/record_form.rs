@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 use tenure_catalog::key::Flag;
 use tenure_catalog::{Kind, Record, Type};
+use tonic::Status;
 
 use super::changes::{ALWAYS, ASKS_FIRST};
 use super::form::{Action, Fields, url};
@@ -51,7 +52,7 @@ pub(super) fn form(visit: &Visit<'_>, record: &Record, action: Action) -> Markup
         "Save"
     };
     html! {
-        form.record method="post" action=(target) autocomplete="off" autocapitalize="none" {
+        form.record method="post" action=(target) autocapitalize="none" {
             (visit.form_fields(action))
             (hidden("kind", record.kind.name()))
             (hidden(ASKS_FIRST, if is_share { ALWAYS } else { "1" }))
@@ -64,7 +65,7 @@ pub(super) fn form(visit: &Visit<'_>, record: &Record, action: Action) -> Markup
                         @if is_new {
                             label { span { "Name" } input name="name" value=(refused.map_or("", |form| form.get("name"))) required; }
                         }
-                        @for [key, label, help] in of_account { (Field { key, label, help, default: "", is_new }.input(record, refused)) }
+                        @for [key, label, help] in of_account.iter().filter(|[key, ..]| visit.may_change() || *key != "password") { (Field { key, label, help, default: "", is_new }.input(record, refused)) }
                     }
                 }
             }
@@ -95,6 +96,15 @@ fn key_group(share: &Record, group: &KeyGroup, is_first: bool, refused: Option<&
 fn typed_value<'a>(form: &'a Fields, key: &str) -> Option<&'a str> {
     let [name, former] = field_names(key);
     form.find(&name).filter(|typed| *typed != form.get(&former))
+}
+
+/// The new password of a form, which has it twice.
+pub(super) fn new_password_in(form: &Fields) -> Result<&str, Status> {
+    let [typed, repeated] = PASSWORD_FIELDS.map(|field| form.get(field));
+    if typed.trim().is_empty() || typed != repeated {
+        return Err(Status::invalid_argument("The two passwords differ or are blank. Nothing was changed."));
+    }
+    Ok(typed)
 }
 
 pub(super) fn password_inputs(label: &str, is_required: bool) -> Markup {
@@ -152,7 +162,12 @@ impl Field<'_> {
                     (help)
                 }
             } @else if of_type == Type::Password {
-                (password_inputs(self.label, self.is_new))
+                // A page must not contain a password. Without one, the next Save would drop the change.
+                @if refused.is_some_and(|form| !form.get(&name).is_empty()) {
+                    (password_inputs("Type the new password once more", true))
+                } @else {
+                    (password_inputs(self.label, self.is_new))
+                }
             } @else {
                 label { (label) input name=(name) value=(value); (help) }
             }

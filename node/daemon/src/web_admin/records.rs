@@ -11,9 +11,9 @@ use tonic::{Request, Status};
 
 use super::changes::ASKS_FIRST;
 use super::form::{Action, url};
-use super::frame::{Visit, link, text};
+use super::frame::{Visit, hidden, link, text};
 use super::listing::{Cell, Listing, Row};
-use super::record_form::form;
+use super::record_form::{form, password_inputs};
 use super::{members, new_share, storage};
 
 async fn read(visit: &Visit<'_>, kind: Kind, name: &str, page_token: String) -> Result<pb::ReadCatalogResponse, Status> {
@@ -53,7 +53,7 @@ pub(super) async fn page(visit: &Visit<'_>, kind: Kind) -> Result<Markup, Status
     let content = if kind == Kind::Share {
         Box::pin(share_sections(visit, &record)).await
     } else if kind == Kind::User {
-        html! { (form(visit, &record, Action::Set)) (sessions_of(visit, name)) }
+        html! { (form(visit, &record, Action::Set)) (password_reset(visit, name)) (sessions_of(visit, name)) }
     } else {
         html! { (form(visit, &record, Action::Set)) h2 { "Members" } (members::of_group(visit, &record)) }
     };
@@ -83,6 +83,22 @@ async fn share_sections(visit: &Visit<'_>, share: &Record) -> Markup {
         h2 { "Keys" }
         (form(visit, share, Action::Set))
         (storage::sections(visit, name).await)
+    }
+}
+
+/// The help desk's form. An administrator has these fields in the user's whole form.
+fn password_reset(visit: &Visit<'_>, user: &str) -> Markup {
+    html! {
+        @if visit.may(Action::ResetPassword) && !visit.may_change() {
+            h2 { "Forgotten password" }
+            p { "The user can then choose their own at " (link("/password", "/password")) "." }
+            form.record method="post" {
+                (visit.form_fields(Action::ResetPassword))
+                (hidden("name", user))
+                div.fields { (password_inputs("New password", true)) }
+                button.main { "Set the password" }
+            }
+        }
     }
 }
 

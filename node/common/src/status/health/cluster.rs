@@ -10,6 +10,10 @@ use crate::status::addresses::{AddressReport, PoolReport};
 use crate::status::domain::DomainReport;
 use crate::status::fences::FenceReport;
 
+/// The next step after a node has stopped answering.
+pub const AFTER_A_LOSS: &str =
+    "Start its machine and its service tenure, and it catches up by itself. If its disk is lost, replace the node (docs/nodes.md).";
+
 pub(super) fn check_cluster(report: &ClusterReport) -> Vec<Finding> {
     let versions: BTreeSet<&str> = report.members.iter().filter_map(|member| member.version.as_deref()).collect();
     let skew = if versions.len() > 1 { Verdict::Warning } else { Verdict::Ok };
@@ -17,7 +21,10 @@ pub(super) fn check_cluster(report: &ClusterReport) -> Vec<Finding> {
     let silence = if report.voters_up() > report.voters() / 2 { Trouble::Down } else { Trouble::OutOfReach };
     for member in report.members.iter().filter(|member| !member.up) {
         let found = format!("no answer from {}", member.address);
-        findings.push(Finding::new(Verdict::Bad, &member.node, "answers", found).degrading(silence, &member.node));
+        let advice = if silence == Trouble::Down { AFTER_A_LOSS } else { "Check its machine, and the network between the nodes." };
+        let notice = format!("{} does not answer at {}. {advice}", member.node, member.address);
+        findings
+            .push(Finding::new(Verdict::Bad, &member.node, "answers", found).with_notice(notice).degrading(silence, &member.node));
     }
     for fence in &report.fences {
         let is_silent = report.member(&fence.node).is_none_or(|member| !member.up);
