@@ -54,6 +54,6 @@ impl Sender<'_> {
 
     fn log(&self, share: &ShareSpec, audited: &Audited, status: Status) {
         let result = if status == Status::OK { "ok" } else { status.name() };
-        audited.log_with_home((&share.name, self.home.as_deref()), (&self.user.name(), &self.address.to_string()), result);
+        audited.log(&share.name, self.home.as_deref(), &self.user.name(), &self.address.to_string(), result);
     }
 }

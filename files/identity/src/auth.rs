@@ -31,7 +31,7 @@ pub use names::ServerNames;
 pub(crate) use ntlm::upper;
 pub use ntlm::{NTLM_MESSAGE_BYTES_MAX, nt_hash};
 pub use protection::Protection;
-pub use spnego::{initial_token, initial_token_in};
+pub use spnego::initial_token;
 pub use users::NOT_IN_NAMES;
 pub use users::{
     Account, Changed, Directory, DirectoryUser, USER_NAME_CHARS_MAX, USERS_FILE_BYTES_MAX, Users, UsersError, check_user_name,

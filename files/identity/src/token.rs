@@ -56,17 +56,7 @@ impl Token {
         let known = [&EVERYONE[..], &AUTHENTICATED_USERS, &NETWORK, &USERS];
         let ids: Vec<UnixId> = [&user].into_iter().chain(groups).filter_map(|sid| UnixId::of(sid.as_bytes())).collect();
         let groups = known.into_iter().chain(groups.iter().map(Sid::as_bytes)).map(<[u8]>::to_vec).collect();
-        Token {
-            user,
-            groups,
-            uid: None,
-            gids: Vec::new(),
-            logon: None,
-            member: OfDomain::default(),
-            only_reads: false,
-            is_barred: false,
-        }
-        .with_ids(&ids)
+        Token { user, groups, ..Token::anonymous() }.with_ids(&ids)
     }
 
     /// A guest on a share with Unix permissions: `nobody`, who is part of "everyone", as under smbd.

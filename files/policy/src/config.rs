@@ -11,7 +11,7 @@ const NOT_IN_NAMES: &[char] = &['"', '\\', '/', '[', ']', ':', '|', '<', '>', '+
 
 /// One share.
 #[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own, as an operator writes it")]
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ShareConfig {
     /// What clients call it, in whatever case.
     pub name: String,

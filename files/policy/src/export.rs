@@ -122,13 +122,8 @@ fn anonymous_id(text: &str) -> Option<u32> {
 }
 
 impl ExportOptions {
-    /// Reads options such as `ro,no_root_squash`. None if one is unknown.
-    pub fn parse(text: &str) -> Option<ExportOptions> {
-        ExportOptions::try_parse(text).ok()
-    }
-
-    /// Like [`parse`](Self::parse), with an error that names the option.
-    pub fn try_parse(text: &str) -> Result<ExportOptions, UnknownOption> {
+    /// Reads options such as `ro,no_root_squash`.
+    pub fn parse(text: &str) -> Result<ExportOptions, UnknownOption> {
         let mut options = ExportOptions::default();
         let mut squashes_all = false;
         for word in text.to_ascii_lowercase().split([',', ';', ' ']).filter(|word| !word.is_empty()) {

@@ -124,7 +124,7 @@ pub fn of_new(token: &Token, folders: &[Vec<u8>], kind: Kind, asked: Option<&Des
         let inherited = folder.handed_down(kind, &new.owner, group).unwrap_or_else(|| Descriptor {
             // Token.DefaultDACL.
             control: DACL_PRESENT,
-            list: list_of([Entry::allowed(&new.owner, AccessMask::FILE_ALL, 0)]),
+            list: list::encode_or_deny_all([Entry::allowed(&new.owner, AccessMask::FILE_ALL, 0)]),
             ..Descriptor::default()
         });
         new.control |= inherited.control;
@@ -260,10 +260,6 @@ fn open(file: &Descriptor, kind: Kind, has_guests: bool, is_top: bool) -> Descri
             list.extend(everyone.map(|sid| all(sid, below)));
         }
     }
-    let list = list_of(list);
+    let list = list::encode_or_deny_all(list);
     Descriptor { control: DACL_PRESENT, list, ..Descriptor::default() }
-}
-
-fn list_of<'a>(entries: impl IntoIterator<Item = Entry<'a>>) -> Vec<u8> {
-    list::encode(entries).unwrap_or_else(|| list::NOBODY.to_vec())
 }

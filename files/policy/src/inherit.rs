@@ -17,8 +17,7 @@ impl Descriptor {
             .map(|entry| Entry { flags: entry.flags | mark, ..entry })
             .peekable();
         inherited.peek()?;
-        // A list that became too long is one that allows nothing.
-        let list = list::encode(inherited).unwrap_or_else(|| list::NOBODY.to_vec());
+        let list = list::encode_or_deny_all(inherited);
         let (owner, group) = (owner.to_vec(), group.to_vec());
         Some(Descriptor { control: DACL_PRESENT | marked, owner, group, list, ..Descriptor::default() })
     }

@@ -106,6 +106,11 @@ pub(crate) fn settle_revision(list: &mut [u8]) {
     }
 }
 
+/// A list of these entries. One that would be too long allows nothing.
+pub fn encode_or_deny_all<'a>(entries: impl IntoIterator<Item = Entry<'a>>) -> Vec<u8> {
+    encode(entries).unwrap_or_else(|| NOBODY.to_vec())
+}
+
 /// A list of these entries. None if it is longer than a list can say.
 pub fn encode<'a>(entries: impl IntoIterator<Item = Entry<'a>>) -> Option<Vec<u8>> {
     let mut list = vec![0; HEADER_LENGTH];

@@ -17,7 +17,9 @@ use crate::recycling::Recycling;
 use crate::unix::{Permissions, UnixRules};
 
 /// All settings of a share. It derefs to those that a node's file can have.
-#[derive(Debug, Clone, PartialEq, Eq)]
+///
+/// `Default` switches everything off. An operator's defaults come with `From<ShareConfig>`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own, as an operator writes it")]
 pub struct ShareSpec {
     /// The settings that a node's file can have.
@@ -136,54 +138,15 @@ pub struct ServerRules {
 
 impl From<ShareConfig> for ShareSpec {
     fn from(config: ShareConfig) -> ShareSpec {
-        let (allow, read, deny, hosts, comment, further_settings) = Default::default();
-        let (write, deny_write, permissions, unix, hide_unreadable, veto, delete_vetoed, inside, top, homes) = Default::default();
         ShareSpec {
             config,
-            write,
-            deny_write,
-            permissions,
-            unix,
-            hide_unreadable,
-            veto,
-            delete_vetoed,
-            inside,
-            top,
-            homes,
-            allow,
-            read,
-            deny,
-            hosts,
-            nfs: Vec::new(),
-            nfs_options: BTreeMap::new(),
             nfs_root_squash: true,
-            nfs_security: NfsSecurity::Sys,
             nfs_delegations: true,
             nfs_snapshots: true,
-            nfs3: false,
-            nfs_paths: Vec::new(),
             smb: true,
-            snapshots: None,
-            schedule_problem: None,
-            size: None,
-            make_folders: false,
-            recycle: None,
-            acl_attribute: None,
-            prefer_encryption: false,
-            max_iops: None,
-            max_bandwidth: None,
-            foreign_names: Vec::new(),
-            time_machine: false,
-            mac_modes: false,
             mac_streams: true,
-            unix_files: false,
-            encrypt: false,
             browseable: true,
-            comment,
-            audit: false,
-            early_by_default: false,
-            of_catalog: false,
-            further_settings,
+            ..ShareSpec::default()
         }
     }
 }

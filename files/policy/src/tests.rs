@@ -41,12 +41,7 @@ fn share(anonymous: bool) -> ShareConfig {
         volume: lease::VolumeId::new(1),
         share: lease::ShareId::new(1),
         anonymous,
-        read_only: false,
-        follow_symlinks: false,
-        hide_if_denied: false,
-        early_answers: false,
-        continuously_available: false,
-        scale_out: false,
+        ..ShareConfig::default()
     }
 }
 

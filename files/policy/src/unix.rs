@@ -44,22 +44,19 @@ pub struct UnixRules {
 
 impl Default for UnixRules {
     fn default() -> UnixRules {
-        let (admins, force_user, force_group, forces_only_members, missing_account) = Default::default();
-        let (inherit_acls, inherit_mode, lists_only, show_dot_files) = Default::default();
-        let (file_mode, folder_mode) = ((0o744, 0), (0o755, 0));
         UnixRules {
-            admins,
-            force_user,
+            admins: Vec::new(),
+            force_user: None,
             guest_only: false,
-            force_group,
-            forces_only_members,
-            missing_account,
-            file_mode,
-            folder_mode,
-            inherit_acls,
-            inherit_mode,
-            lists_only,
-            show_dot_files,
+            force_group: None,
+            forces_only_members: false,
+            missing_account: None,
+            file_mode: (0o744, 0),
+            folder_mode: (0o755, 0),
+            inherit_acls: false,
+            inherit_mode: false,
+            lists_only: false,
+            show_dot_files: false,
         }
     }
 }

@@ -14,14 +14,14 @@ use super::rate::Limiter;
 use super::traffic::Traffic;
 
 /// The settings and counters of a share. The node keeps them while it lists the share, served or not.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Registration {
     pub(crate) spec: RwLock<Arc<ShareSpec>>,
     /// Cancelled when the share has left the list, or needs to be opened anew.
     pub(crate) removed: CancellationToken,
     pub(crate) traffic: Traffic,
     pub(crate) limiter: Limiter,
-    pub(crate) warnings: Warnings,
+    pub(crate) warnings: Mutex<BTreeMap<Concern, String>>,
     /// The quota that binds all users of the share, as of the last review.
     pub(crate) quota: Mutex<Option<Quota>>,
     /// The storage on which the node has last served the share. None if it never has, and for a
@@ -46,26 +46,9 @@ pub(crate) enum Concern {
     Fault(&'static str),
 }
 
-#[derive(Debug, Default)]
-pub(crate) struct Warnings(Mutex<BTreeMap<Concern, String>>);
-
-impl Warnings {
-    pub(crate) fn all(&self) -> Vec<String> {
-        self.0.lock().values().cloned().collect()
-    }
-}
-
 impl Registration {
     pub(crate) fn new(spec: ShareSpec) -> Registration {
-        Registration {
-            spec: Arc::new(spec).into(),
-            removed: CancellationToken::new(),
-            traffic: Traffic::default(),
-            limiter: Limiter::default(),
-            warnings: Warnings::default(),
-            quota: Mutex::default(),
-            storage: Mutex::default(),
-        }
+        Registration { spec: Arc::new(spec).into(), ..Registration::default() }
     }
 
     /// The share's settings at this moment.
@@ -85,7 +68,7 @@ impl Registration {
     }
 
     pub(crate) fn warn(&self, concern: Concern, warning: Option<String>) {
-        let mut all = self.warnings.0.lock();
+        let mut all = self.warnings.lock();
         let Some(warning) = warning else { return drop(all.remove(&concern)) };
         if all.insert(concern, warning.clone()).as_ref() != Some(&warning) {
             tracing::warn!(share = self.spec.read().name, "the share is served with a warning: {warning}");

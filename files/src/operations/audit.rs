@@ -24,12 +24,8 @@ impl Audited {
     pub const OPEN: &str = "open";
 
     /// Writes the line. Each name is a quoted field, so that no name can forge another line or field.
-    pub fn log(&self, share: &str, client: (&str, &str), result: &str) {
-        self.log_with_home((share, None), client, result);
-    }
-
-    /// Like [`Audited::log`], with the [folder](Share::home) at which the paths begin.
-    pub fn log_with_home(&self, (share, home): (&str, Option<&str>), (user, address): (&str, &str), result: &str) {
+    /// `home` is the [folder](Share::home) at which the paths begin.
+    pub fn log(&self, share: &str, home: Option<&str>, user: &str, address: &str, result: &str) {
         let Audited { action, path, to } = self;
         tracing::info!(target: AUDIT_TARGET, action, user, address, share, home, path = path.as_str(), to = to.as_deref(), result);
     }

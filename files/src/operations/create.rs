@@ -95,7 +95,8 @@ impl Share {
 
     async fn open_file(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Wanted, maker: Option<Arc<Maker>>) -> Result<Created> {
         let wanted = &Arc::new(wanted.checked(&self.config(), &caller.token)?);
-        let maker = &maker.unwrap_or_else(|| Maker::new(&caller.service, self.volume.id(), caller.request.departure.as_ref()));
+        let maker =
+            &maker.unwrap_or_else(|| Maker::new(&caller.service, self.volume.id(), caller.request.departure.as_ref(), None));
 
         // Step 1.
         let attempt = match recognize::recognize(caller, self, wanted, maker).await? {

@@ -40,6 +40,7 @@ pub(crate) use self::apple::AppleStream;
 pub use self::copy::{Copied, Extent};
 pub(crate) use self::hidden::clear_vetoed;
 pub use self::list::ListRequest;
+pub(crate) use self::operate::ChangePlan;
 pub use self::query::Details;
 pub(crate) use self::rename::NewName;
 pub use self::write::{FILE_BYTES_MAX, WriteAt};

@@ -118,19 +118,16 @@ impl Open {
         let writer = (self.handle.has_written() || self.handle.has_new_name()).then_some(self.id);
         let entry = Entry::File(Arc::clone(&self.handle));
         let share = share.view_at(|| self.handle.path(), false)?;
-        is_same.then(|| Inode {
-            share: Arc::clone(share),
-            entry,
-            lookup_metadata: None,
-            writer,
-            delegation: None,
-            is_of_open: true,
-            version: None,
-        })
+        is_same.then(|| Inode { writer, is_of_open: true, ..Inode::new(share, entry) })
     }
 }
 
 impl Inode {
+    fn new(share: &Arc<Share>, entry: Entry) -> Inode {
+        let share = Arc::clone(share);
+        Inode { share, entry, lookup_metadata: None, writer: None, delegation: None, is_of_open: false, version: None }
+    }
+
     pub(crate) fn of(share: &Arc<Share>, found: impl Into<FoundObject>) -> storage::Result<Inode> {
         let FoundObject { object, just_opened } = found.into();
         let lookup_metadata = just_opened.map(LookupMetadata::new);
@@ -138,15 +135,7 @@ impl Inode {
             Object::File(handle) => Entry::File(handle.into()),
             Object::Special(link) => Entry::Special(link.into()),
         };
-        let inode = Inode {
-            share: Arc::clone(share),
-            entry,
-            lookup_metadata,
-            writer: None,
-            delegation: None,
-            is_of_open: false,
-            version: None,
-        };
+        let inode = Inode { lookup_metadata, ..Inode::new(share, entry) };
         if !share.reaches(&inode.path()) {
             return Err(FileError::NotFound);
         }

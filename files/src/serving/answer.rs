@@ -5,7 +5,6 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::MutexGuard;
 use rpc::proto::v1 as pb;
 use storage::{Changed, Declared, Defect, Mount, Probe, ProbeTurns, TURNS};
 
@@ -55,10 +54,6 @@ impl Findings {
 }
 
 impl Slot {
-    pub(super) fn findings(&self) -> MutexGuard<'_, Findings> {
-        self.findings.lock()
-    }
-
     /// Carries out `ProbeShare`.
     pub(super) async fn answer_probe(&self, request: pb::ProbeShareRequest) -> Result<pb::ProbeShareResponse, String> {
         let path = self.config().path.clone();
@@ -76,7 +71,7 @@ impl Slot {
     /// Carries out `TakeProbeTurn`.
     pub(super) async fn take_turn(&self, request: pb::TakeProbeTurnRequest) -> Result<pb::TakeProbeTurnResponse, String> {
         let pb::TakeProbeTurnRequest { probe, turn, .. } = request;
-        let mount = self.findings().mount.clone().ok_or("the node has not tried its file system yet")?;
+        let mount = self.findings.lock().mount.clone().ok_or("the node has not tried its file system yet")?;
         if turn >= TURNS {
             return Err(format!("a probe has {TURNS} turns"));
         }

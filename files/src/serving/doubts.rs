@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use lease::{Intent, IntentCommand, IntentCounts, NameChange, VolumeId};
+use lease::{FailoverCommand, Intent, IntentCommand, IntentCounts, NameChange, VolumeId};
 use storage::Error::{AccessDenied, Exists, InvalidName, NotDirectory, NotFound, PathNotFound};
 use storage::{Case, Extra, Volume};
 use tokio::sync::watch;
@@ -47,7 +47,7 @@ pub(super) async fn follow_intents(shares: Arc<Shares>, service: Weak<Service>, 
             has_accepted = alive.tell_table(&IntentCommand::Accept).await;
         }
         if !strands_opens {
-            strands_opens = alive.accept_stranded_opens().await;
+            strands_opens = alive.table.call_failover(FailoverCommand::Accept).await.is_ok();
         }
         if now.in_doubt > 0 {
             alive.begin_resolving(&shares, &mut resolving).await;

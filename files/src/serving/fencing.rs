@@ -179,7 +179,8 @@ impl Shares {
             if changes.is_empty() && work.is_empty() || now.elapsed() >= RETURN_WITHIN {
                 let all: Vec<_> =
                     changes.iter().map(|(file, _, begun)| (file.volume, *begun)).chain(work.iter().copied()).collect();
-                let longest = all.iter().map(|(volume, begun)| now - self.blamed_since(*volume, *begun)).max().unwrap_or_default();
+                let longest =
+                    all.iter().map(|(volume, begun)| now - self.outage_of(*volume).blamed_since(*begun)).max().unwrap_or_default();
                 let (files, volumes) = (changes.into_iter().map(|(file, ..)| file), all.into_iter().map(|(volume, _)| volume));
                 return Busy { files: files.collect(), of_lost: !work.is_empty(), volumes: volumes.collect(), longest };
             }

@@ -23,7 +23,7 @@ impl NearShares for Shares {
                 problems.extend(self.fencing.damage.lock().warnings(slot.config().volume));
             }
             if served.is_some() {
-                problems.extend(slot.registration.warnings.all());
+                problems.extend(slot.registration.warnings.lock().values().cloned());
                 problems.extend(slot.config().schedule_problem.iter().map(|why| format!("its schedule of snapshots fails: {why}")));
             }
             let (id, name) = (slot.config().share.get(), slot.config().name.clone());

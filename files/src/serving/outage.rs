@@ -77,7 +77,7 @@ impl Shares {
         self.is_ceph_daemon_away.load(Ordering::Relaxed)
     }
 
-    fn outage_of(&self, volume: VolumeId) -> Outage {
+    pub(super) fn outage_of(&self, volume: VolumeId) -> Outage {
         self.with_id(volume.get()).map(|slot| *slot.outage.lock()).unwrap_or_default()
     }
 
@@ -90,11 +90,6 @@ impl Shares {
     pub fn longest_hang_alone(&self) -> Option<Duration> {
         let outages = self.iter().map(|slot| *slot.outage.lock()).filter(|outage| outage.hangs_alone());
         outages.filter_map(|outage| Some(outage.blamed_since(outage.hangs_since?).elapsed())).max()
-    }
-
-    /// See [`Outage::blamed_since`].
-    pub(super) fn blamed_since(&self, volume: VolumeId, begun: Instant) -> Instant {
-        self.outage_of(volume).blamed_since(begun)
     }
 
     /// Runs rounds for each share that has a slow call, until the future is dropped. Shares on one

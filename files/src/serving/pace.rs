@@ -1,10 +1,8 @@
 //! Says how often the node checks a share on the storage. Idle shares divide a fixed number of calls
 //! among themselves, so that hundreds of them cost little more than a few.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use storage::Volume;
 use tokio::time::Instant;
 
@@ -29,16 +27,12 @@ pub(super) fn is_idle(volume: &Volume) -> bool {
     volume.unused_for() >= IDLE_AFTER
 }
 
-/// For each file system's device, the time at which the node last had a share on it checked.
-#[derive(Debug, Default)]
-pub(super) struct DeviceChecks(Mutex<BTreeMap<u64, Instant>>);
-
 impl Shares {
     /// True if the node has lately checked no share on this device. The caller then has to check
     /// its share, so that the node notices a file system that fills while all its shares are idle.
     pub(super) fn take_check_of_device(&self, device: u64) -> bool {
         let pause = Duration::from_secs(self.idle_claims_seconds());
-        let mut checks = self.device_checks.0.lock();
+        let mut checks = self.device_checks.lock();
         let is_due = checks.get(&device).is_none_or(|checked| checked.elapsed() >= pause);
         if is_due {
             checks.insert(device, Instant::now());

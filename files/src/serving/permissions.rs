@@ -19,11 +19,15 @@ pub(super) fn refusal(share: &ShareSpec, established: bool) -> storage::Result<O
     if share.permissions != Some(Permissions::Unix) {
         return Ok(None);
     }
-    let refusal = lacking_privilege();
-    if refusal.is_none() && !established {
+    if !may_chown() {
+        let refusal = "permissions = \"unix\" needs a node that runs as root with CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER and \
+                       CAP_FSETID: copy /usr/share/tenure/unix-permissions.conf to /etc/systemd/system/tenure.service.d";
+        return Ok(Some(refusal.to_owned()));
+    }
+    if !established {
         Volume::keep_creation_time(&share.path)?;
     }
-    Ok(refusal)
+    Ok(None)
 }
 
 /// True if this process can change a file's owner, and still change that file. FUSE daemons look at
@@ -34,13 +38,4 @@ pub fn may_chown() -> bool {
         rustix::process::geteuid().is_root() && rustix::thread::capabilities(None).is_ok_and(|own| own.effective.contains(needed))
     });
     *MAY
-}
-
-/// Says why this process cannot serve a share with Unix permissions.
-fn lacking_privilege() -> Option<String> {
-    (!may_chown()).then(|| {
-        "permissions = \"unix\" needs a node that runs as root with CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER and CAP_FSETID: copy \
-         /usr/share/tenure/unix-permissions.conf to /etc/systemd/system/tenure.service.d"
-            .to_owned()
-    })
 }

@@ -1,6 +1,6 @@
 //! The list of a node's shares. No other part of the server keeps one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
@@ -12,11 +12,11 @@ use policy::{ServerRules, ShareConfig, ShareSpec};
 use rpc::NearTable;
 use tenure_sdk::Admin;
 use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
 
 use super::console::Console;
 use super::list::List;
 use super::members::{Member, Members};
-use super::pace::DeviceChecks;
 use super::slot::{Slot, State};
 use crate::base::budget::TableBudget;
 use crate::base::notify::Signals;
@@ -25,7 +25,7 @@ use crate::share::Share;
 use crate::table::fencing::Fencing;
 
 /// The shares of a node: those in its configuration, and those in the cluster's catalog.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Shares {
     pub(super) list: watch::Sender<Arc<List>>,
     /// The volumes of the shares that have left the list.
@@ -35,8 +35,9 @@ pub struct Shares {
     pub(super) server_rules: watch::Sender<ServerRules>,
     pub(super) settings: Arc<Settings>,
     pub(super) console: OnceLock<Arc<dyn Console>>,
-    /// See [`Shares::grant_no_folder_leases`].
-    pub(super) no_folder_leases: bool,
+    /// True if all shares in the node's configuration have early answers. It never changes, since
+    /// clients drop a server whose capabilities do.
+    pub no_folder_leases: bool,
     pub(super) members: watch::Sender<Members>,
     /// Notified when the other members are to be asked now.
     pub(super) members_wanted: Notify,
@@ -48,7 +49,8 @@ pub struct Shares {
     pub(super) table_budget: Arc<TableBudget>,
     /// See [`Shares::note_ceph_daemon_away`].
     pub(super) is_ceph_daemon_away: AtomicBool,
-    pub(super) device_checks: DeviceChecks,
+    /// For each file system's device, the time at which the node last had a share on it checked.
+    pub(super) device_checks: Mutex<BTreeMap<u64, Instant>>,
 }
 
 /// What the shares know once their node runs.
@@ -63,27 +65,8 @@ pub(super) struct Running {
 impl Shares {
     /// None of them is served yet.
     pub fn new(configs: &[ShareConfig]) -> Shares {
-        let (list, removed, server_rules, settings, members, members_wanted, withdrawals, running, signals, fencing) =
-            Default::default();
         let no_folder_leases = !configs.is_empty() && configs.iter().all(|config| config.early_answers);
-        let shares = Shares {
-            list,
-            removed,
-            former_folders: Mutex::default(),
-            server_rules,
-            settings,
-            console: OnceLock::new(),
-            no_folder_leases,
-            members,
-            members_wanted,
-            withdrawals,
-            running,
-            signals,
-            fencing,
-            table_budget: Arc::default(),
-            is_ceph_daemon_away: false.into(),
-            device_checks: DeviceChecks::default(),
-        };
+        let shares = Shares { no_folder_leases, ..Shares::default() };
         shares.replace(configs.iter().cloned().map(ShareSpec::from).collect());
         shares
     }
@@ -95,11 +78,6 @@ impl Shares {
             slot.state.send_replace(State { served: Some(Arc::new(share)), established: true, ..State::default() });
         }
         Ok(())
-    }
-
-    /// True if all shares in the node's configuration have early answers. It never changes, since clients drop a server whose capabilities do.
-    pub fn grant_no_folder_leases(&self) -> bool {
-        self.no_folder_leases
     }
 
     /// The other members, with their last answers. None while this node belongs to no cluster.

@@ -167,9 +167,11 @@ impl Supervisor<'_> {
             return Ok(None);
         }
         let looked = self.on_path(look_at).await;
-        if looked.map_or_else(|error| error == storage::Error::NotFound, |(identity, _)| !self.slot.findings().are_of(identity)) {
+        if looked
+            .map_or_else(|error| error == storage::Error::NotFound, |(identity, _)| !self.slot.findings.lock().are_of(identity))
+        {
             // The file system is unmounted, so the next mount may have other options.
-            self.slot.findings().cause = None;
+            self.slot.findings.lock().cause = None;
         }
         let (identity, history) = looked?;
         let established = history.is_established();
@@ -272,7 +274,7 @@ impl Supervisor<'_> {
 
     /// Adds the defects that earlier probes have found, unless the mount has changed since.
     fn recall_findings(&self, folder: &mut Folder) {
-        let (mut findings, cause) = (self.slot.findings(), Some((folder.identity, folder.abilities.declared.clone())));
+        let (mut findings, cause) = (self.slot.findings.lock(), Some((folder.identity, folder.abilities.declared.clone())));
         if findings.cause != cause {
             findings.cause = cause;
             findings.defects.clear();

@@ -3,7 +3,6 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use futures::future::BoxFuture;
 use lease::ShareId;
 use rpc::proto::v1 as pb;
 use tenure_boxed::boxed;
@@ -27,8 +26,11 @@ impl Shares {
         let Some(share) = slot.served_now().filter(|_| slot.is_working()) else { return Vec::new() };
         let reviewed = timeout(REVIEW_WITHIN, self.review_share(&share, true)).await;
         let late = reviewed.err().map(|_| "its file system is slow, so tenure doctor may show further warnings later".to_owned());
-        let warnings = slot.registration.warnings.all().into_iter();
-        warnings.chain(late.filter(|_| has_keys_to_review(&share))).collect()
+        let mut warnings: Vec<String> = slot.registration.warnings.lock().values().cloned().collect();
+        if share.config().size.is_some() || share.config().snapshots.is_some() {
+            warnings.extend(late);
+        }
+        warnings
     }
 
     /// `is_new` after a start or a change. Later reviews leave out what only an operator can change.
@@ -54,6 +56,12 @@ impl Shares {
         if is_new {
             share.review_quotas().await;
         }
+    }
+
+    /// The use of a share's folder. For a share with `%U`, one page of the homes.
+    #[boxed]
+    pub async fn usage(&self, share: &Share, request: &pb::ListShareUsageRequest) -> storage::Result<pb::ListShareUsageResponse> {
+        share.usage(&self.settings, request).await
     }
 
     /// Does the regular work for one share, until it is dropped.
@@ -115,10 +123,6 @@ impl Shares {
     }
 }
 
-fn has_keys_to_review(share: &Share) -> bool {
-    share.config().size.is_some() || share.config().snapshots.is_some()
-}
-
 impl Slot {
     async fn await_working(&self) -> Arc<Share> {
         let mut states = self.state.subscribe();
@@ -134,16 +138,5 @@ impl Slot {
     /// True if the node serves the share from a file system on which it cannot enforce the key `size`.
     pub fn only_shows_size(&self) -> bool {
         self.served_now().is_some_and(|share| !share.volume.mount().is_of_ceph())
-    }
-}
-
-impl Shares {
-    /// The use of a share's folder. For a share with `%U`, one page of the homes.
-    pub fn usage<'a>(
-        &'a self,
-        share: &'a Share,
-        request: &pb::ListShareUsageRequest,
-    ) -> BoxFuture<'a, storage::Result<pb::ListShareUsageResponse>> {
-        share.usage(&self.settings, request)
     }
 }

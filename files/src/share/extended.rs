@@ -111,12 +111,17 @@ mod tests {
         FullEa { flags: 0, name: name.into(), value: value.into() }
     }
 
-    #[test]
-    fn an_attribute_replaces_its_like_and_goes_without_a_value() {
+    /// The file lasts as long as the folder.
+    fn new_file() -> (tempfile::TempDir, Handle) {
         let host = tempfile::tempdir().expect("a directory for the test");
         let volume = Volume::open(host.path(), lease::VolumeId::new(1)).expect("a volume");
         let path = SmbPath::parse("f").expect("a path");
-        let file = volume.create_new(&path, Kind::File, Attributes::default()).expect("a new file");
+        (host, volume.create_new(&path, Kind::File, Attributes::default()).expect("a new file"))
+    }
+
+    #[test]
+    fn an_attribute_replaces_its_like_and_goes_without_a_value() {
+        let (_host, file) = new_file();
         set(&file, vec![attribute("A", "1"), attribute("B", "2")]).expect("set");
         set(&file, vec![attribute("A", "3"), attribute("C", "")]).expect("set");
         assert_eq!(of(&file).expect("read"), [attribute("B", "2"), attribute("A", "3")]);
@@ -127,10 +132,7 @@ mod tests {
 
     #[test]
     fn names_keep_their_case_and_are_found_in_any() {
-        let host = tempfile::tempdir().expect("a directory for the test");
-        let volume = Volume::open(host.path(), lease::VolumeId::new(1)).expect("a volume");
-        let path = SmbPath::parse("f").expect("a path");
-        let file = volume.create_new(&path, Kind::File, Attributes::default()).expect("a new file");
+        let (_host, file) = new_file();
         set(&file, vec![attribute("user.Colour", "red"), attribute("b", "2")]).expect("set");
         assert_eq!(of(&file).expect("read"), [attribute("user.Colour", "red"), attribute("b", "2")]);
         set(&file, vec![attribute("USER.COLOUR", "blue"), attribute("B", "")]).expect("set");
@@ -146,12 +148,9 @@ mod tests {
     #[test]
     fn what_two_set_at_once_is_there() {
         const COUNT: usize = 60;
-        let host = tempfile::tempdir().expect("a directory for the test");
-        let volume = Volume::open(host.path(), lease::VolumeId::new(1)).expect("a volume");
-        let path = SmbPath::parse("f").expect("a path");
-        let file = volume.create_new(&path, Kind::File, Attributes::default()).expect("a new file");
+        let (_host, file) = new_file();
         let add = |prefix: &str| {
-            let own = volume.open_existing(&path).expect("opened");
+            let own = file.volume().open_existing(&file.path()).expect("opened");
             for number in 0..COUNT {
                 set(&own, vec![attribute(&format!("{prefix}{number}"), "1")]).expect("set");
             }

@@ -19,7 +19,7 @@ impl Share {
         path: &SmbPath,
         purpose: OwnFolder,
     ) -> Result<Option<Handle>> {
-        let maker = Maker::new(service, self.volume.id(), None);
+        let maker = Maker::new(service, self.volume.id(), None, None);
         loop {
             let (share, token, path, of_request) = (Arc::clone(self), Arc::clone(token), path.clone(), Arc::clone(&maker));
             match self.run(Cost::Long, move || share.open_or_make(&token, (&path, purpose), &of_request)).await {

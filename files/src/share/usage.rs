@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use futures::future::BoxFuture;
 use policy::{ShareSpec, is_variable};
 use rpc::proto::v1 as pb;
 use storage::{Handle, Kind, Name, Quota, SmbPath, Volume};
@@ -91,24 +90,23 @@ impl Share {
     }
 
     /// The use of the share's folder. For a share with `%U`, one page of the homes.
-    pub(crate) fn usage<'a>(
-        &'a self,
-        settings: &'a Settings,
+    pub(crate) async fn usage(
+        &self,
+        settings: &Settings,
         request: &pb::ListShareUsageRequest,
-    ) -> BoxFuture<'a, storage::Result<pb::ListShareUsageResponse>> {
+    ) -> storage::Result<pb::ListShareUsageResponse> {
         let (config, volume, after) = (self.config(), self.volume.clone(), request.after.clone());
         let most = if request.page_size == 0 { HOMES_PER_PAGE } else { request.page_size.min(HOMES_PER_PAGE) } as usize;
-        Box::pin(async move {
-            let homes = self.run(Cost::Long, move || homes_after(&volume, &config.top, &after)).await?;
-            let (mut folders, begun) = (Vec::new(), Instant::now());
-            for (home, path) in homes {
-                if folders.len() == most || !folders.is_empty() && begun.elapsed() > PAGE_WITHIN {
-                    return Ok(pb::ListShareUsageResponse { folders, more: true });
-                }
-                folders.extend(self.usage_of(settings, path).await.map(|usage| pb::FolderUsage { home, ..usage }));
+
+        let homes = self.run(Cost::Long, move || homes_after(&volume, &config.top, &after)).await?;
+        let (mut folders, begun) = (Vec::new(), Instant::now());
+        for (home, path) in homes {
+            if folders.len() == most || !folders.is_empty() && begun.elapsed() > PAGE_WITHIN {
+                return Ok(pb::ListShareUsageResponse { folders, more: true });
             }
-            Ok(pb::ListShareUsageResponse { folders, more: false })
-        })
+            folders.extend(self.usage_of(settings, path).await.map(|usage| pb::FolderUsage { home, ..usage }));
+        }
+        Ok(pb::ListShareUsageResponse { folders, more: false })
     }
 
     /// None if the path leads to no folder.

@@ -77,41 +77,25 @@ pub enum NotConnected {
 impl Share {
     /// A share on the volume of this one.
     pub(crate) fn beside(self: &Arc<Self>, registration: Arc<Registration>, view: View) -> Share {
-        let (volume, changes) = (self.volume.clone(), Arc::clone(&self.changes));
-        let (base, withdrawn) = (Some(Arc::clone(self)), false.into());
-        let (writing, bundles) = (Arc::clone(&self.writing), Arc::clone(&self.bundles));
         Share {
             registration,
-            volume,
-            changes,
-            writing,
-            bundles,
-            withdrawn,
+            volume: self.volume.clone(),
+            changes: Arc::clone(&self.changes),
+            writing: Arc::clone(&self.writing),
+            bundles: Arc::clone(&self.bundles),
+            withdrawn: false.into(),
             generation: self.generation,
-            base,
+            base: Some(Arc::clone(self)),
             view,
             readers: Arc::clone(&self.readers),
             descriptors: Descriptors::in_use(0),
         }
     }
 
-    /// The share as this client is to see it.
+    /// The share as this client is to see it. With a `service`, it also makes the user's folder and
+    /// gives it its quota, if the share asks for that.
     #[boxed]
-    pub async fn connect(self: Arc<Self>, client: Connecting<'_>) -> Result<Arc<Share>, NotConnected> {
-        self.connect_with(None, client).await
-    }
-
-    /// Also makes the user's folder and gives it its quota, if the share asks for that.
-    #[boxed]
-    pub async fn connect_through(
-        self: Arc<Self>,
-        service: &Arc<Service>,
-        client: Connecting<'_>,
-    ) -> Result<Arc<Share>, NotConnected> {
-        self.connect_with(Some(service), client).await
-    }
-
-    async fn connect_with(
+    pub async fn connect(
         self: Arc<Self>,
         service: Option<&Arc<Service>>,
         client: Connecting<'_>,

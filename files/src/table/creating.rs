@@ -107,12 +107,8 @@ impl Drop for Use {
 }
 
 impl Maker {
-    pub(crate) fn new(service: &Arc<Service>, volume: VolumeId, departure: Option<&Departure>) -> Arc<Maker> {
-        Maker::in_folder(service, volume, departure, None)
-    }
-
-    /// With a `expected_folder`, the request opens and makes no file in any other folder.
-    pub(crate) fn in_folder(
+    /// With an `expected_folder`, the request opens and makes no file in any other folder.
+    pub(crate) fn new(
         service: &Arc<Service>,
         volume: VolumeId,
         departure: Option<&Departure>,

@@ -33,7 +33,14 @@ impl Service {
         self.unconfirmed_deletions.lock().insert(file.clone());
         let service = Arc::clone(self);
         tokio::spawn(async move {
-            service.report_deleted_later(file.clone()).await;
+            // The report shares a log entry with the next request, if it can.
+            let is_reported = match service.table.defer(&Command::Deleted { file: file.clone() }, &[]) {
+                Some(reporting) => reporting.finish().await.is_ok(),
+                None => false,
+            };
+            if !is_reported {
+                service.report_deleted(file.clone()).await;
+            }
             service.unconfirmed_deletions.lock().remove(&file);
             drop(room);
         });

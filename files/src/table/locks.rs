@@ -69,8 +69,7 @@ pub(crate) struct Lock {
 
 impl Default for Locks {
     fn default() -> Locks {
-        let (session, leases) = Default::default();
-        Locks { client: ClientGuid::from_u128(rand::random()), session, leases }
+        Locks { client: ClientGuid::from_u128(rand::random()), session: tokio::sync::Mutex::default(), leases: Mutex::default() }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The promises under which the service caches, and the requests that it answers before the table has them (docs/caching.md).
 
-use lease::{Command, FileKey, Folder, Subject};
+use lease::{Folder, Subject};
 use storage::Term;
 
 use super::Service;
@@ -25,16 +25,5 @@ impl Service {
     /// Asks in the background for the promise of a folder's names or leases.
     pub(crate) fn want_promise_of(&self, subject: fn(Folder) -> Subject, folder: Folder) {
         self.table.want_promise_of(subject(folder), folder);
-    }
-
-    /// Reports a deletion together with the next request.
-    pub(super) async fn report_deleted_later(&self, file: FileKey) {
-        let reported = match self.table.defer(&Command::Deleted { file: file.clone() }, &[]) {
-            Some(reporting) => reporting.finish().await.is_ok(),
-            None => false,
-        };
-        if !reported {
-            self.report_deleted(file).await;
-        }
     }
 }

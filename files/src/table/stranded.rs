@@ -17,12 +17,6 @@ const OLD_SERVER_ENDS_WITHIN: Duration = Duration::from_secs(60);
 const END_REPORTED_WITHIN: Duration = Duration::from_secs(3);
 
 impl Service {
-    /// Asks the table to strand this incarnation's opens when it ends. False if the table has not
-    /// confirmed that.
-    pub(crate) async fn accept_stranded_opens(&self) -> bool {
-        self.table.call_failover(FailoverCommand::Accept).await.is_ok()
-    }
-
     /// Ends the sessions of a connection that this node has given up. The table keeps their opens
     /// for the client.
     #[boxed]

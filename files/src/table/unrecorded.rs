@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use lease::{Access, FileKey, Limit, OpenId, Rejection, SessionId, Share as ShareMode, ShareId, VolumeId};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use storage::{Handle, Kind};
 use tokio::sync::OnceCell;
 use tokio_util::sync::CancellationToken;
@@ -66,13 +66,9 @@ struct Look {
 }
 
 impl Looks {
-    fn opens(&self) -> MutexGuard<'_, BTreeMap<(FileKey, OpenId), Look>> {
-        self.opens.lock()
-    }
-
     /// Takes those that are meant.
     fn take(&self, meant: impl Fn(&FileKey, &Look) -> bool) -> Vec<(VolumeId, Look)> {
-        let mut opens = self.opens();
+        let mut opens = self.opens.lock();
         let taken: Vec<_> = opens.iter().filter(|((file, _), look)| meant(file, look)).map(|(key, _)| key.clone()).collect();
         taken.iter().filter_map(|key| Some((key.0.volume, opens.remove(key)?))).collect()
     }
@@ -87,7 +83,7 @@ impl Service {
     /// Looks after an open that the table does not know.
     pub(crate) fn add_look(self: &Arc<Self>, session: SessionId, id: OpenId, open: &Arc<Ungranted>) {
         let look = Look { open: Arc::downgrade(open), session, since: Instant::now() };
-        self.looks.opens().insert((open.handle.key(), id), look);
+        self.looks.opens.lock().insert((open.handle.key(), id), look);
         if !self.looks.followed.swap(true, Ordering::Relaxed) {
             tokio::spawn(Arc::clone(self).follow_looks());
         }
@@ -106,10 +102,10 @@ impl Service {
                 let service = Arc::clone(&self);
                 tokio::spawn(async move { service.record_looks(looks).await });
             }
-            if self.looks.opens().is_empty() {
+            if self.looks.opens.lock().is_empty() {
                 self.looks.followed.store(false, Ordering::Relaxed);
                 // One may have come at this moment, and have seen that somebody looks after it.
-                if self.looks.opens().is_empty() || self.looks.followed.swap(true, Ordering::Relaxed) {
+                if self.looks.opens.lock().is_empty() || self.looks.followed.swap(true, Ordering::Relaxed) {
                     return;
                 }
             }
@@ -186,7 +182,7 @@ impl Service {
 
     /// Forgets a closed open. Returns the table's id, if the table has the open.
     pub(crate) fn end_look(&self, id: OpenId, open: &Ungranted) -> Option<OpenId> {
-        self.looks.opens().remove(&(open.handle.key(), id));
+        self.looks.opens.lock().remove(&(open.handle.key(), id));
         open.table_id.get().copied()
     }
 }

@@ -55,11 +55,12 @@ flags! {
 }
 
 /// CreateDisposition (MS-SMB2 2.2.13).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum CreateDisposition {
     /// FILE_SUPERSEDE: replace what is there, else create.
     Supersede,
     /// FILE_OPEN: open what is there, else fail.
+    #[default]
     Open,
     /// FILE_CREATE: fail if it is there, else create.
     Create,

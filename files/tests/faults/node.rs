@@ -70,12 +70,10 @@ fn share_configs(setup: &Setup) -> Vec<ShareConfig> {
         volume: VolumeId::new(id),
         share: ShareId::new(id),
         anonymous: true,
-        read_only: false,
-        follow_symlinks: false,
-        hide_if_denied: false,
+
         early_answers: share.early_answers,
         continuously_available: share.syncs_each_write,
-        scale_out: false,
+        ..ShareConfig::default()
     };
     (1..).zip(SHARES).map(config).collect()
 }

@@ -28,7 +28,7 @@ pub(super) fn network_of(item: &str) -> &str {
 fn try_parse(item: &str) -> Result<(IpNet, ExportOptions), Fault> {
     let options = item.split_once('(').map_or(Some(""), |(_, rest)| rest.strip_suffix(')')).ok_or(Fault::Unclosed)?;
     let network = network(network_of(item)).ok_or(Fault::Network)?;
-    Ok((network, ExportOptions::try_parse(options)?))
+    Ok((network, ExportOptions::parse(options)?))
 }
 
 pub(super) fn parse(item: &str) -> Option<(IpNet, ExportOptions)> {

@@ -56,7 +56,7 @@ pub(super) fn answer(context: &mut Context, message: &[u8], out: &mut Vec<u8>) -
     let is_nameless = dialect == Dialect::SMB_2_0_2 && request.client_guid == ClientGuid::default();
     let client = if is_nameless { nameless(&connection) } else { request.client_guid };
     let mut capabilities = capabilities(dialect, request.capabilities, cipher);
-    if context.life.shares.grant_no_folder_leases() {
+    if context.life.shares.no_folder_leases {
         // No share would grant a directory lease, and Linux would ask for one in vain before each read of a folder.
         capabilities = capabilities.difference(Capabilities::DIRECTORY_LEASING);
     }
@@ -202,7 +202,7 @@ fn response(
         max_write_size: transfer,
         system_time: FileTime::from_system(SystemTime::now()),
         server_start_time: FileTime::default(),
-        security_buffer: auth::initial_token_in(config.accounts().domain().as_ref()),
+        security_buffer: auth::initial_token(config.accounts().domain().as_ref()),
         contexts,
     }
 }

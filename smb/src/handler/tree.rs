@@ -95,7 +95,7 @@ async fn connect_to_disk(
     }
     let share = context.await_share(slot).await?;
     let client = Connecting { token: &token, user: session.user_name(), home, accounts: context.life.config.accounts() };
-    let share = share.connect_through(&context.life.service, client).await.map_err(|why| {
+    let share = share.connect(Some(&context.life.service), client).await.map_err(|why| {
         tracing::info!(
             user = session.user_name(),
             share = config.name,

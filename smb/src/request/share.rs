@@ -80,10 +80,10 @@ impl Context {
     }
 
     /// Writes one line of the audit log.
-    pub(crate) fn log_audited(&self, share: (&str, Option<&str>), audited: &Audited, status: NtStatus) {
+    pub(crate) fn log_audited(&self, (share, home): (&str, Option<&str>), audited: &Audited, status: NtStatus) {
         let user = self.session.as_ref().map_or("", |session| session.user_name());
         let result = if status == NtStatus::SUCCESS { "ok".into() } else { std::borrow::Cow::from(status.to_string()) };
-        audited.log_with_home(share, (user, &self.connection.peer), &result);
+        audited.log(share, home, user, &self.connection.peer, &result);
     }
 }
 

@@ -110,13 +110,9 @@ struct NegTokenResp<'a> {
     mech_list_mic: Option<&'a OctetStringRef>,
 }
 
-/// The security buffer of the NEGOTIATE response: NegTokenInit2 with NTLMSSP as the only mechanism.
-pub fn initial_token() -> Vec<u8> {
-    initial_token_in(None)
-}
-
-/// The security buffer of a server that may be in a domain. Kerberos comes first there.
-pub fn initial_token_in(domain: Option<&Domain>) -> Vec<u8> {
+/// The security buffer of the NEGOTIATE response, a NegTokenInit2. Outside a domain NTLMSSP is the
+/// only mechanism. In a domain Kerberos comes first.
+pub fn initial_token(domain: Option<&Domain>) -> Vec<u8> {
     let mech_types =
         domain.iter().flat_map(|_| KERBEROS).chain(domain.is_none_or(Domain::allows_ntlm).then_some(NTLMSSP)).collect();
     let init = NegTokenInit2 { mech_types, hints: NegHints { name: any(Tag::GeneralString, HINT) } };

@@ -357,10 +357,8 @@ fn read(path: &Path, known: &Arc<UserList>) -> Result<Arc<UserList>, UsersError>
 }
 
 /// The permission bits of everyone.
-#[cfg(unix)]
 const OTHERS: u32 = 0o007;
 
-#[cfg(unix)]
 fn check_mode(file: &File, path: &Path) -> Result<(), UsersError> {
     use std::os::unix::fs::PermissionsExt;
     let metadata = file.metadata().map_err(|source| UsersError::Io { path: path.to_owned(), source })?;
@@ -368,10 +366,5 @@ fn check_mode(file: &File, path: &Path) -> Result<(), UsersError> {
     if mode & OTHERS != 0 {
         return Err(UsersError::Open { path: path.to_owned(), mode });
     }
-    Ok(())
-}
-
-#[cfg(not(unix))]
-fn check_mode(_: &File, _: &Path) -> Result<(), UsersError> {
     Ok(())
 }

@@ -44,7 +44,7 @@ pub fn acl_of_host(rights: &UnixRights, rendering: Rendering, sid_of: impl Fn(Un
     let own = grants(rights, &owner, &group);
     let inheritable = if rights.default.0.is_empty() { Vec::new() } else { grants(&child, &CREATOR_OWNER, &CREATOR_GROUP) };
     let all = [render(&own, rights, rendering, 0), render(&inheritable, rights, rendering, INHERITABLE | INHERIT_ONLY)];
-    let list = list::encode(all.into_iter().flatten()).unwrap_or_else(|| list::NOBODY.to_vec());
+    let list = list::encode_or_deny_all(all.into_iter().flatten());
     // Unix permissions do not follow those of the folder.
     Descriptor { control: DACL_PRESENT | DACL_PROTECTED, owner, group, list, ..Descriptor::default() }
 }

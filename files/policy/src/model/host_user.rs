@@ -51,8 +51,7 @@ impl Descriptor {
         }
         all.extend(entries(&acl.list).filter_map(|entry| inheritable_part(entry, kind)));
         all.retain(|entry| !entry.mask.is_empty());
-        // An ACL that has become too long allows nothing.
-        self.list = list::encode(all).unwrap_or_else(|| list::NOBODY.to_vec());
+        self.list = list::encode_or_deny_all(all);
         self.control |= DACL_PRESENT | acl.control & DACL_AUTO_INHERITED;
         self.marks.remove(UnixMarks::OF_HOST_USER);
         self

@@ -42,8 +42,7 @@ impl Descriptor {
     #[must_use]
     pub fn without_dormant_entries(mut self) -> Descriptor {
         if self.has_unix_rules() && entries(&self.list).any(|entry| is_dormant(&entry)) {
-            self.list =
-                list::encode(entries(&self.list).filter(|entry| !is_dormant(entry))).unwrap_or_else(|| list::NOBODY.to_vec());
+            self.list = list::encode_or_deny_all(entries(&self.list).filter(|entry| !is_dormant(entry)));
         }
         self
     }

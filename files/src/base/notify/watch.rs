@@ -27,7 +27,7 @@ pub struct Watch {
     charged: Charged,
     /// The memory of the folder's path that `charged` covers.
     paid_path_bytes: usize,
-    tree: bool,
+    pub(super) tree: bool,
     filter: CompletionFilter,
     budget: usize,
     /// Whether it hears what other nodes tell.
@@ -38,7 +38,7 @@ pub struct Watch {
     turn: Turn<()>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct State {
     /// Where the directory is.
     names: Vec<Name>,
@@ -72,9 +72,8 @@ impl Watch {
         budget: usize,
         charged: Charged,
     ) -> Watch {
-        let state =
-            State { names: path.names().to_vec(), growth: None, changes: Vec::new(), bytes: 0, overflowed: false, ended: false };
-        let (hears_others, state) = (AtomicBool::new(false), Mutex::new(state));
+        let state = State { names: path.names().to_vec(), ..State::default() };
+
         Watch {
             _listed: listed,
             charged,
@@ -82,8 +81,8 @@ impl Watch {
             tree,
             filter,
             budget,
-            hears_others,
-            state,
+            hears_others: AtomicBool::new(false),
+            state: Mutex::new(state),
             told: Notify::new(),
             turn: Turn::new(()),
         }
@@ -96,10 +95,6 @@ impl Watch {
 
     pub(super) fn hears_others(&self) -> bool {
         self.hears_others.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn is_of_tree(&self) -> bool {
-        self.tree
     }
 
     /// The bytes of changes that the watch keeps at most.

@@ -107,7 +107,7 @@ impl Index {
     }
 
     fn add_path(&mut self, number: u64, path: Key, watch: &Arc<Watch>) {
-        self.by_path.entry(path.clone()).or_default()[usize::from(watch.is_of_tree())].insert(number, Arc::downgrade(watch));
+        self.by_path.entry(path.clone()).or_default()[usize::from(watch.tree)].insert(number, Arc::downgrade(watch));
         self.paths.insert(number, path);
     }
 

@@ -11,7 +11,7 @@ use crate::operations::special::LinkView;
 use crate::table::Departure;
 
 /// The facts about one request. The service has them before it begins.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Request {
     /// The client's connection. None for the node's own work, which no share keeps out.
     pub origin: Option<Origin>,
@@ -47,19 +47,7 @@ impl Request {
 
     /// The node's own work.
     pub fn of_node() -> Request {
-        Request {
-            origin: None,
-            user: None,
-            traffic: None,
-            needs: Needs::default(),
-            purpose: None,
-            of_nfs: None,
-            key: None,
-            has_sent_key: false,
-            delegation: None,
-            cancellation: CancellationToken::new(),
-            departure: None,
-        }
+        Request::default()
     }
 }
 

@@ -16,7 +16,7 @@ pub(crate) const POSIX_EXTENSIONS: CreateOptions = CreateOptions::from_bits_reta
 pub(super) const MAY_BE_ABANDONED: CreateOptions = CreateOptions::from_bits_retain(lease::OPTION_MAY_BE_ABANDONED);
 
 /// What a client asks for when it opens a file.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Wanted {
     /// From the top of the share.
     pub path: SmbPath,
@@ -68,28 +68,8 @@ pub struct PosixOpen {
 impl Wanted {
     /// An open that shares everything and caches nothing.
     pub fn new(path: SmbPath, desired: AccessMask, disposition: CreateDisposition) -> Wanted {
-        let (options, attributes, allocation, extended, security, tells_maximal) = Default::default();
-        let (lease, directory_leases, oplock, durable, app, replay) = Default::default();
         let share_access = ShareAccess::READ | ShareAccess::WRITE | ShareAccess::DELETE;
-        Wanted {
-            path,
-            desired,
-            share_access,
-            disposition,
-            options,
-            attributes,
-            allocation,
-            extended,
-            security,
-            tells_maximal,
-            lease,
-            directory_leases,
-            oplock,
-            durable,
-            app,
-            replay,
-            posix: None,
-        }
+        Wanted { path, desired, share_access, disposition, ..Wanted::default() }
     }
 
     /// The open of an SMB client with the POSIX extensions. A new file gets the `mode`.

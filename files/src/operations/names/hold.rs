@@ -95,19 +95,11 @@ impl Share {
             }
             Hold::Intent(intent)
         };
-        self.change_under(caller, hold, path, (change, syncs), cost).await
-    }
 
-    /// The thread owns the hold and ends it, so the change is settled even if its client has gone.
-    async fn change_under(
-        self: &Arc<Self>,
-        caller: &mut Caller<'_>,
-        hold: Hold,
-        path: Arc<str>,
-        (change, syncs): (Change, bool),
-        cost: Cost,
-    ) -> Result<()> {
-        let (service, share, underway) = (Arc::clone(&caller.service), Arc::clone(self), caller.service.changes.token());
+        // The thread owns the hold and ends it, so the change is settled even if its client has gone.
+        let service = Arc::clone(&caller.service);
+        let share = Arc::clone(self);
+        let underway = service.changes.token();
         let work = move || {
             let calls = &service.fencing.calls;
             let name_change = calls.begin_name_change(&share.volume, || Arc::clone(&path));

@@ -60,39 +60,32 @@ impl Share {
     ) -> Result<Special> {
         let begun = Instant::now();
         loop {
-            match self.try_to_add_special(caller, by, link.clone(), new.clone(), case).await {
+            let share = Arc::clone(self);
+            let path = link.path.clone();
+            let name_changes = caller.service.name_changes();
+            // The name must be free before the intent. A resolver would otherwise take an older file
+            // for the new one.
+            if caller.run(self, Cost::Short, move || share.special_at(&path, case)).await?.is_some() {
+                return Err(storage::Error::Exists.into());
+            }
+            let plan = PlannedSpecial {
+                fingerprint: fingerprint(new.kind, &new.target),
+                owners: new.owners,
+                mode: new.mode,
+                name_changes,
+            };
+            let folder = Folder { volume: self.volume.id(), id: link.folder };
+            let intent = Intent::make_special(folder, link.path.to_string().into(), plan);
+            let (change, made) = creation(link.clone(), new.clone(), case);
+            match self.change_names(caller, by, intent, change).await {
                 Err(Error::Rejected(Rejection::SharingViolation)) if begun.elapsed() > CONTENDED_FOR => {
                     return Err(Error::Unavailable);
                 }
                 Err(Error::Rejected(Rejection::SharingViolation)) => tokio::time::sleep(RIVAL_POLL).await,
-                made => return made,
+                Err(error) => return Err(error),
+                Ok(()) => return made.await,
             }
         }
-    }
-
-    async fn try_to_add_special(
-        self: &Arc<Self>,
-        caller: &mut Caller<'_>,
-        by: By,
-        link: Link,
-        new: NewSpecial,
-        case: Case,
-    ) -> Result<Special> {
-        let share = Arc::clone(self);
-        let path = link.path.clone();
-        let name_changes = caller.service.name_changes();
-        // The name must be free before the intent. A resolver would otherwise take an older file
-        // for the new one.
-        if caller.run(self, Cost::Short, move || share.special_at(&path, case)).await?.is_some() {
-            return Err(storage::Error::Exists.into());
-        }
-        let plan =
-            PlannedSpecial { fingerprint: fingerprint(new.kind, &new.target), owners: new.owners, mode: new.mode, name_changes };
-        let folder = Folder { volume: self.volume.id(), id: link.folder };
-        let intent = Intent::make_special(folder, link.path.to_string().into(), plan);
-        let (change, made) = creation(link, new, case);
-        self.change_names(caller, by, intent, change).await?;
-        made.await
     }
 
     /// The special file that has this path of the volume. It blocks.

@@ -43,7 +43,7 @@ impl Open {
         // No rival gets at a file before its client has returned the delegation for writing.
         let is_delegated = self.delegation.is_some() && self.counts_as_write(caller, operation).is_some();
         let Some(key) = caller.key_for_any_change().await?.filter(|_| !is_delegated && !self.is_stream()) else {
-            return self.change(caller, (operation, Cost::Long), change).await;
+            return self.change(caller, operation, change).await;
         };
         self.require_writable(caller)?;
         let key = key.of_alterations();
@@ -68,7 +68,7 @@ impl Open {
             caller.wait_for_storage(reserving).await.map_err(|_| Error::Unavailable)?;
         }
         standing.note_begun();
-        let plan = ChangePlan { operation, cost: Cost::Long, write_through: false };
+        let plan = ChangePlan::new(operation, Cost::Long);
         let attempted = self.attempt(caller, plan, asked, change).await;
         standing.settle(settlement_of(attempted.flatten().err()));
         // A change that has failed may have been made in part.

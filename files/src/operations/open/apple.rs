@@ -46,16 +46,12 @@ fn blank_info() -> [u8; INFO_BYTES] {
 }
 
 impl Open {
-    fn apple_stream(&self, hides_empty: bool) -> Option<AppleStream> {
+    pub(super) fn apple_stream(&self, hides_empty: bool) -> Option<AppleStream> {
         AppleStream::of(&self.share, hides_empty, &self.handle.stream_name()?)
     }
 
     pub(super) fn is_finder_info(&self) -> bool {
         self.apple_stream(false) == Some(AppleStream::Info)
-    }
-
-    pub(super) fn is_resource_fork(&self) -> bool {
-        self.apple_stream(false) == Some(AppleStream::Fork)
     }
 
     /// True if this is a stream that does not exist for the client at this size.

@@ -7,7 +7,7 @@ use lease::{Command, FileKey, OpenId, Operation, Outcome};
 use storage::{ChangedFolders, Handle};
 use tenure_boxed::boxed;
 
-use super::Open;
+use super::{AppleStream, Open};
 use crate::base::{Cost, CreateOptions, Error, Result};
 use crate::operations::names::{Entry, Retry};
 use crate::operations::{Caller, Progress, recycle};
@@ -48,7 +48,7 @@ impl Open {
             let removed = if self.deletes() { Box::pin(self.remove_special(caller)).await } else { Ok(()) };
             return removed.and(released);
         }
-        if self.is_deleting() && self.is_resource_fork() {
+        if self.is_deleting() && self.apple_stream(false) == Some(AppleStream::Fork) {
             // If the table cannot be told, the close fails too.
             self.set_deleting(Box::pin(self.ask(caller, &Operation::Dispose { delete: false })).await.is_err());
         }

@@ -8,6 +8,7 @@ use storage::{Handle, Kind};
 use tenure_boxed::boxed;
 
 use super::Open;
+use super::operate::ChangePlan;
 use super::write::{FILE_BYTES_MAX, check_end};
 use crate::base::{AccessMask, Cost, CreateDisposition, Error, Event, FileError, Name, Result, Stat, Times};
 use crate::operations::Caller;
@@ -166,7 +167,7 @@ impl Open {
             }
             Ok(copied)
         };
-        let copied = self.make(caller, (&write, Cost::Long), asked, copy).await?;
+        let copied = self.make(caller, ChangePlan::new(&write, Cost::Long), asked, copy).await?;
         if copied.extents > 0 {
             self.share.changes.tell(&[Event::written(&self.handle)]);
         }

@@ -156,7 +156,8 @@ impl Viewer<'_> {
         // With Unix permissions every user can read a link.
         let is_unreadable = share.config().hide_unreadable
             && !share.volume.is_unix()
-            && !share.inherited_rights(token, &folder.with_above_now()?).contains(AccessMask::READ_DATA);
+            && !policy::file::allowed(&share.config(), token, &[], Kind::File, &folder.with_above_now()?)
+                .contains(AccessMask::READ_DATA);
         match folder.entry(name) {
             _ if is_unreadable || share.vetoes(&name.host_text()) => Ok(None),
             Ok(Object::Special(special)) => {

@@ -22,11 +22,17 @@ pub(super) type BoxedChange<T> = Box<dyn FnOnce(&Handle) -> storage::Result<T> +
 
 /// How the service makes one change of a file.
 #[derive(Clone, Copy)]
-pub(super) struct ChangePlan<'a> {
+pub(crate) struct ChangePlan<'a> {
     pub(super) operation: &'a Operation,
     pub(super) cost: Cost,
     /// The request asks for a sync, whatever the open's options are.
     pub(super) write_through: bool,
+}
+
+impl<'a> ChangePlan<'a> {
+    pub(crate) fn new(operation: &'a Operation, cost: Cost) -> ChangePlan<'a> {
+        ChangePlan { operation, cost, write_through: false }
+    }
 }
 
 impl Open {
@@ -116,11 +122,11 @@ impl Open {
     pub(crate) async fn change<T: Send + 'static>(
         &self,
         caller: &mut Caller<'_>,
-        (operation, cost): (&Operation, Cost),
+        operation: &Operation,
         change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
         let asked = self.ask_before_change(caller, operation).await?;
-        self.make(caller, (operation, cost), asked, change).await
+        self.make(caller, ChangePlan::new(operation, Cost::Long), asked, change).await
     }
 
     /// The first half of [`change`](Open::change).
@@ -131,18 +137,7 @@ impl Open {
     }
 
     /// The second half of [`change`](Open::change), for a caller that has asked the table at this time.
-    pub(crate) fn make<T: Send + 'static>(
-        &self,
-        caller: &mut Caller<'_>,
-        (operation, cost): (&Operation, Cost),
-        asked: Instant,
-        change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
-    ) -> impl Future<Output = Result<T>> {
-        self.make_with(caller, ChangePlan { operation, cost, write_through: false }, asked, change)
-    }
-
-    /// Like [`make`](Open::make), for a request that may ask for a write-through.
-    pub(super) async fn make_with<T: Send + 'static>(
+    pub(crate) async fn make<T: Send + 'static>(
         &self,
         caller: &mut Caller<'_>,
         plan: ChangePlan<'_>,
@@ -162,12 +157,12 @@ impl Open {
     pub(crate) async fn make_alone<T: Send + 'static>(
         &self,
         caller: &mut Caller<'_>,
-        (operation, cost): (&Operation, Cost),
+        plan: ChangePlan<'_>,
         asked: Instant,
         change: impl FnOnce(&Handle) -> storage::Result<T> + Send + 'static,
     ) -> Result<T> {
         let _underway = caller.service.changes.token();
-        self.attempt(caller, ChangePlan { operation, cost, write_through: false }, asked, Box::new(change)).await?
+        self.attempt(caller, plan, asked, Box::new(change)).await?
     }
 
     /// Changes the file, and first asks again if the table's answer is too old. The outer error means that the file was not touched.

@@ -25,7 +25,7 @@ impl Open {
     pub async fn reserve(&self, caller: &mut Caller<'_>, offset: u64, length: u64) -> Result<()> {
         self.require(AccessMask::WRITE_DATA)?;
         let (operation, mark) = (Operation::Write { range: Some(ByteRange::new(offset, length)) }, self.handle.sync_mark());
-        self.change(caller, (&operation, Cost::Long), move |handle| handle.reserve(offset, length)).await?;
+        self.change(caller, &operation, move |handle| handle.reserve(offset, length)).await?;
         self.share.changes.tell(&[Event::written(&self.handle)]);
         self.store_for_nfs(caller, mark).await
     }

@@ -33,7 +33,7 @@ impl Open {
             Ok((old, handle.path()))
         };
         // In the directory nothing has another name. The table goes by what the stream is, and need not know what it is called.
-        let renamed = self.change(caller, (&Operation::SetAttributes, Cost::Long), rename).await;
+        let renamed = self.change(caller, &Operation::SetAttributes, rename).await;
         release_claim(caller, occupant).await;
         let (old, new) = renamed?;
         self.share.changes.tell(&Event::stream_renamed(old, new));

@@ -72,7 +72,7 @@ impl Open {
         let operation = Operation::Write { range };
         let asked = self.ask(caller, &operation).await?;
         let plan = ChangePlan { operation: &operation, cost, write_through: through };
-        self.note_position(self.make_with(caller, plan, asked, write).await?);
+        self.note_position(self.make(caller, plan, asked, write).await?);
         caller.count_written(&self.share, length);
         self.share.changes.tell(&[Event::written(&self.handle)]);
         Ok(())
@@ -113,7 +113,7 @@ impl Open {
         while at < to {
             // What takes long is done in pieces: each is asked for, and none is written after the end of this incarnation.
             let operation = Operation::Write { range: Some(ByteRange::new(at, to - at)) };
-            at = self.change(caller, (&operation, Cost::Long), move |handle| handle.zero_range(at, to, frees)).await?;
+            at = self.change(caller, &operation, move |handle| handle.zero_range(at, to, frees)).await?;
         }
         if from < to {
             self.share.changes.tell(&[Event::written(&self.handle)]);

@@ -50,7 +50,7 @@ impl Inode {
     pub async fn open(&self, caller: &mut Caller<'_>, request: OpenRequest) -> Result<Arc<Open>> {
         let path = if self.is_of_open { self.share.inode(caller, self.id()).await?.path_in_share() } else { self.path_in_share() };
         let wanted = request.wanted(path, CreateDisposition::Open);
-        let maker = Maker::new(&caller.service, self.share.volume.id(), caller.request.departure.as_ref());
+        let maker = Maker::new(&caller.service, self.share.volume.id(), caller.request.departure.as_ref(), None);
         if !wanted.may_write_data() {
             *maker.earlier_lookup.lock() = self.earlier_lookup();
         }

@@ -44,7 +44,7 @@ impl Inode {
     }
 
     fn maker(&self, caller: &Caller<'_>) -> Arc<Maker> {
-        Maker::in_folder(&caller.service, self.share.volume.id(), caller.request.departure.as_ref(), Some(self.id()))
+        Maker::new(&caller.service, self.share.volume.id(), caller.request.departure.as_ref(), Some(self.id()))
     }
 
     /// Finds this folder again after a request has failed on a stale path. After several failures

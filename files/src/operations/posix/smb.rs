@@ -17,15 +17,7 @@ use crate::share::Share;
 impl Open {
     /// The open file, folder or special file.
     pub(crate) fn inode(&self) -> Inode {
-        Inode {
-            share: Arc::clone(&self.share),
-            entry: self.entry(),
-            lookup_metadata: None,
-            writer: None,
-            delegation: None,
-            is_of_open: true,
-            version: None,
-        }
+        Inode { is_of_open: true, ..Inode::new(&self.share, self.entry()) }
     }
 }
 

@@ -215,19 +215,14 @@ impl ClaimsCheck {
         let is_remote = self.own.patience >= SLOW_ANSWER_WITHIN;
         let mut allows_pause = is_remote || is_unchanged && before.allows_pause;
         if self.wants_pause && !allows_pause {
-            self.mark_as_slow()?;
+            let mut claims = Claims::of(&self.path)?;
+            if !claims.is_slow(&self.own.name) {
+                claims.mark_as_slow(&self.own.name)?;
+            }
             allows_pause = true;
         }
         // Without a majority the node has left other clusters' questions unanswered.
         Ok(Reading::Kept(Seen { version, is_settled: is_unchanged && self.own.has_majority, allows_pause }))
-    }
-
-    fn mark_as_slow(&self) -> storage::Result<()> {
-        let mut claims = Claims::of(&self.path)?;
-        if !claims.is_slow(&self.own.name) {
-            claims.mark_as_slow(&self.own.name)?;
-        }
-        Ok(())
     }
 }
 

@@ -47,7 +47,7 @@ impl Supervisor<'_> {
             };
             relations.push((member.name.as_str(), relation));
         }
-        folder.defects.extend(&self.slot.findings().defects);
+        folder.defects.extend(&self.slot.findings.lock().defects);
         relations
     }
 
@@ -95,10 +95,10 @@ impl Supervisor<'_> {
         if may_lack_a_brick && !defects.is_empty() {
             return Err("the mount may have lacked a brick during the probe".to_owned());
         }
-        let defects = self.slot.findings().without_outage(defects, begun).map_err(|error| error.to_string())?;
+        let defects = self.slot.findings.lock().without_outage(defects, begun).map_err(|error| error.to_string())?;
         folder.caches = Caches { data: folder.caches.data.max(caches.data), names: folder.caches.names.max(caches.names) };
         // Every probe sees other inode numbers, and their cause may be the member's mount. So the node does not remember that defect.
-        self.slot.findings().defects.extend(defects.iter().filter(|defect| **defect != Defect::InodesDiffer));
+        self.slot.findings.lock().defects.extend(defects.iter().filter(|defect| **defect != Defect::InodesDiffer));
         folder.defects.extend(defects);
         if let Some(probe) = probe
             && let Err(error) = self.take_turns(folder, member, probe).await
@@ -123,8 +123,8 @@ impl Supervisor<'_> {
             let (mount, defects);
             mount = Arc::clone(&folder.mount);
             (defects, files) = self.on_file_system(move || Ok((files.0.take(&mount, turn), files))).await?;
-            let defects = self.slot.findings().without_outage(defects?, std::mem::replace(&mut begun, Instant::now()))?;
-            self.slot.findings().defects.extend(&defects);
+            let defects = self.slot.findings.lock().without_outage(defects?, std::mem::replace(&mut begun, Instant::now()))?;
+            self.slot.findings.lock().defects.extend(&defects);
             if !defects.is_empty() || turn + 1 == TURNS {
                 break;
             }

@@ -59,7 +59,7 @@ impl Supervisor<'_> {
                 }
                 // Only a full check reports a hang. So the node runs one if the read of the
                 // claims is late.
-                let hangs = slot.supervisor_thread.oldest_job().is_some_and(is_late);
+                let hangs = slot.supervisor_thread.oldest_job().is_some_and(|begun| begun.elapsed() >= LOOK_EVERY);
                 // The read of the claims also checks the path. Without claims a full check has to.
                 // A share that looks full must not keep the cluster degraded after it has got room.
                 let needs_frequent_checks = !has_claims || slot.state.borrow().space.is_some_and(is_nearly_full);
@@ -94,10 +94,6 @@ impl Supervisor<'_> {
 /// cluster's health reports as full, which it does below 3 %.
 fn is_nearly_full(space: rpc::proto::v1::ShareSpace) -> bool {
     space.free_bytes < space.size_bytes / 25 || space.free_inodes < space.inodes / 25
-}
-
-fn is_late(begun: std::time::Instant) -> bool {
-    begun.elapsed() >= LOOK_EVERY
 }
 
 pub(super) fn migrate(share: &Share) {

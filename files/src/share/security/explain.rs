@@ -171,7 +171,7 @@ impl Share {
         if let Some(reason) = keys::connect_refusal(&config, client.token, address) {
             return Ok(Judged::refusing_all(reason));
         }
-        let share = match Arc::clone(&self).connect(client).await {
+        let share = match Arc::clone(&self).connect(None, client).await {
             Ok(share) => share,
             Err(NotConnected::NoIdentity(why)) => {
                 return Ok(Judged::refusing_all(Reason::new("account", format!("The user cannot connect, because {why}"))));

@@ -291,13 +291,8 @@ impl Share {
         ask_host(on_host).await.map_err(|_| Error::Unavailable)
     }
 
-    /// The user of an NFS request, on a share from [`for_posix`](Share::for_posix).
-    #[boxed]
-    pub async fn nfs_user(&self, uid: u32, gids: &[u32]) -> Result<Token> {
-        self.nfs_user_at(None, uid, gids).await
-    }
-
-    /// The user of an NFS request, under the options of its client's network.
+    /// The user of an NFS request, under the options of its client's network. The share comes from
+    /// [`for_posix`](Share::for_posix).
     #[boxed]
     pub async fn nfs_user_at(&self, client: Option<IpAddr>, uid: u32, gids: &[u32]) -> Result<Token> {
         let accounts = self.view.ids.as_ref().ok_or(Error::Unavailable)?;

@@ -2,10 +2,9 @@
 
 use identity::Token;
 use policy::model::bits::{SETGID, SETUID};
-use policy::{Descriptor, OwnerChange, file};
+use policy::{Descriptor, OwnerChange};
 use storage::{Kind, NewFile};
 
-use crate::base::AccessMask;
 use crate::share::Share;
 use crate::share::security::new::last_of;
 
@@ -41,10 +40,5 @@ impl Share {
     /// no owner and shows as the user's, because Linux lets only an owner set times.
     pub(crate) fn shown_owner_of_special(&self, token: &Token, uid: u32) -> u32 {
         if self.volume.is_unix() { uid } else { self.number_of(token.user().as_bytes(), true) }
-    }
-
-    /// With Windows permissions: the rights to a file without an ACL below these folders.
-    pub(crate) fn inherited_rights(&self, token: &Token, folders: &[Vec<u8>]) -> AccessMask {
-        file::allowed(&self.config(), token, &[], Kind::File, folders)
     }
 }

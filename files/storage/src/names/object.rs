@@ -180,12 +180,6 @@ impl Volume {
         self.confirm_rights(file, (change.uid, change.gid), mode)
     }
 
-    /// Deletes a special file, unless its name has gone to something else.
-    pub fn remove_special(&self, link: &Special) -> Result<()> {
-        let entry = Named::Special(link);
-        self.remove_exactly(entry, &entry.link(), &|| true).map(drop)
-    }
-
     /// Sets the owners, the mode and the times of a special file. A symbolic link has no mode.
     pub fn change_special(&self, link: &Special, change: &UnixChange, times: Times) -> Result<()> {
         self.with_special(link, |parent, name| {
@@ -213,14 +207,10 @@ impl Volume {
 
     /// Renames a special file. The new name has to be free, or to be that of `replaces`.
     pub fn rename_special(&self, link: &Special, to: &SmbPath, replaces: Option<&Special>) -> Result<()> {
-        let planned = Relocation { replaces: replaces.map(|other| other.id), ..self.relocation_of(link, to)? };
-        self.rename_exactly(Named::Special(link), &planned, &|| true).map(drop)
-    }
-
-    fn relocation_of(&self, link: &Special, to: &SmbPath) -> Result<Relocation> {
         self.check_length(to)?;
         let to = Link { folder: self.parent_of(to, false)?.ok_or(Error::Exists)?.parent.id, path: to.clone() };
-        Ok(Relocation { from: Named::Special(link).link(), to, replaces: None, posix: true })
+        let planned = Relocation { from: Named::Special(link).link(), to, replaces: replaces.map(|other| other.id), posix: true };
+        self.rename_exactly(Named::Special(link), &planned, &|| true).map(drop)
     }
 
     /// Changes a special file under the lock of its folder.

@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::sync::Arc;
-use std::time::Instant;
 
 use lease::FileId;
 
@@ -40,15 +39,7 @@ impl Handle {
     /// [`NotFound`](Error::NotFound) if it has no name any more that can be found; [`NotEmpty`](Error::NotEmpty);
     /// [`AccessDenied`](Error::AccessDenied) for the root.
     pub fn unlink(&self) -> Result<()> {
-        self.unlink_until(None)
-    }
-
-    /// Deletes it unless the wait for its folder lasts beyond a deadline.
-    ///
-    /// # Errors
-    /// [`Unavailable`](Error::Unavailable) then, and as [`unlink`](Handle::unlink).
-    pub fn unlink_until(&self, deadline: Option<Instant>) -> Result<()> {
-        self.unlink_if(&|| deadline.is_none_or(|deadline| Instant::now() < deadline)).map(drop)
+        self.unlink_if(&|| true).map(drop)
     }
 
     /// Deletes it if the permit still holds when the node has the folder's lock.

@@ -79,14 +79,10 @@ fn a_symbolic_link_leads_nowhere_at_any_component() {
     assert_eq!(std::fs::read_dir(outside.path()).expect("listed").count(), 2, "nothing came there");
 }
 
-#[test]
-fn a_directory_that_becomes_a_link_while_it_is_walked_leads_nowhere() {
-    let share = Share::new();
-    let outside = outside(&share);
-    mkdir(&share.a, "d");
-    std::fs::write(share.host().join("d").join("secret"), "public").expect("written");
-    let (here, aside, link) = (share.host().join("d"), share.host().join("aside"), share.host().join("link"));
-    symlink(outside.path(), &link).expect("linked");
+/// Runs `check` while another thread keeps swapping an entry with a link to `target`.
+fn while_swapped(share: &Share, name: &str, target: &std::path::Path, check: impl FnOnce()) {
+    let [here, aside, link] = [name, "aside", "link"].map(|name| share.host().join(name));
+    symlink(target, &link).expect("linked");
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
         scope.spawn(|| {
@@ -98,6 +94,17 @@ fn a_directory_that_becomes_a_link_while_it_is_walked_leads_nowhere() {
         });
         // However it ends: the other thread does, too.
         let _stop = StopOnDrop(&stop);
+        check();
+    });
+}
+
+#[test]
+fn a_directory_that_becomes_a_link_while_it_is_walked_leads_nowhere() {
+    let share = Share::new();
+    let outside = outside(&share);
+    mkdir(&share.a, "d");
+    std::fs::write(share.host().join("d").join("secret"), "public").expect("written");
+    while_swapped(&share, "d", outside.path(), || {
         let mut read = 0;
         for _ in 0..20_000 {
             match open(&share.b, "d\\secret") {
@@ -117,18 +124,7 @@ fn a_file_that_becomes_a_link_while_it_is_opened_is_not_followed() {
     let share = Share::new();
     let outside = outside(&share);
     create_with(&share.a, "f", b"public");
-    let (here, aside, link) = (share.host().join("f"), share.host().join("aside"), share.host().join("link"));
-    symlink(outside.path().join("secret"), &link).expect("linked");
-    let stop = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            while !stop.load(Ordering::Relaxed) {
-                for (from, to) in [(&here, &aside), (&link, &here), (&here, &link), (&aside, &here)] {
-                    std::fs::rename(from, to).expect("renamed");
-                }
-            }
-        });
-        let _stop = StopOnDrop(&stop);
+    while_swapped(&share, "f", &outside.path().join("secret"), || {
         let mut read = 0;
         for _ in 0..20_000 {
             match open(&share.b, "f") {

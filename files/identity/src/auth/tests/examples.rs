@@ -130,5 +130,5 @@ fn the_token_of_negotiate_byte_for_byte() {
         "6048 06062b0601050502 a03e 303c a00e 300c 060a2b06010401823702020a"
         "a32a 3028 a026 1b24 6e6f745f646566696e65645f696e5f5246433431373840706c656173655f69676e6f7265"
     );
-    assert_eq!(initial_token(), expected);
+    assert_eq!(initial_token(None), expected);
 }

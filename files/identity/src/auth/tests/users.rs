@@ -152,7 +152,6 @@ fn hashes_stay_out_of_what_is_printed() {
     assert!(Users::default().is_empty());
 }
 
-#[cfg(unix)]
 #[test]
 fn a_file_that_is_open_to_everyone_is_refused() {
     use std::os::unix::fs::PermissionsExt;
@@ -174,7 +173,6 @@ fn a_file_that_is_open_to_everyone_is_refused() {
     }
 }
 
-#[cfg(unix)]
 #[test]
 fn a_file_that_is_too_large_or_missing_or_no_text_is_refused() {
     use std::os::unix::fs::PermissionsExt;

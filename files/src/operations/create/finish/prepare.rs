@@ -10,6 +10,7 @@ use tenure_sdk::Opened;
 use crate::base::{AccessMask, Cost, Result};
 use crate::operations::create::Wanted;
 use crate::operations::create::wanted::MAY_BE_ABANDONED;
+use crate::operations::open::ChangePlan;
 use crate::operations::{Caller, Open};
 use crate::share::extended;
 
@@ -32,7 +33,8 @@ pub(crate) async fn prepare(
         }
         return Ok(stat);
     }
-    let emptied = (&Operation::Resize { allocation: Some(wanted.allocation.unwrap_or_default()) }, Cost::Long);
+    let resize = Operation::Resize { allocation: Some(wanted.allocation.unwrap_or_default()) };
+    let emptied = ChangePlan::new(&resize, Cost::Long);
     // Who caches writes is asked before anybody else is let in. His request can still be replayed: nothing was done through his open. An oplock of level
     // II would be broken by the second question, before its client has heard of it (smb2.oplock.batch13): whoever was let in since the grant, some
     // milliseconds ago, may go on caching the old data.

@@ -58,7 +58,7 @@ impl Share {
         wanted.path = self.spelled(caller, wanted.path).await?;
         let wanted = Arc::new(wanted.checked(&self.config(), &caller.token)?);
         let (service, cancel) = (Arc::clone(&caller.service), caller.request.cancellation.clone());
-        let target = resolve::resolve(caller, self, &wanted, &Maker::new(&service, self.volume.id(), None)).await?.0;
+        let target = resolve::resolve(caller, self, &wanted, &Maker::new(&service, self.volume.id(), None, None)).await?.0;
         // The table does not notice a use of the file under a name in another folder.
         let target = target.filter(|target| !target.linked).ok_or(NotFound)?;
         let command = EarlyCommand::Reclaim { id, seal, open: Box::new(ask::request(caller, self, &wanted, &target)) };

@@ -74,7 +74,7 @@ impl Open {
         self.run(caller, Cost::Long, stop).await?;
         if let Err(error) = target.fill_from(caller, source).await {
             if !target.is_stream() {
-                target.change(caller, (&RESIZE, Cost::Long), |file| file.set_len(0)).await?;
+                target.change(caller, &RESIZE, |file| file.set_len(0)).await?;
             }
             return Err(error);
         }
@@ -90,7 +90,7 @@ impl Open {
             }
             if source.stream_name().is_some() { source.unlink() } else { source.set_len(0) }
         };
-        source.change(caller, (&RESIZE, Cost::Long), commit).await
+        source.change(caller, &RESIZE, commit).await
     }
 
     /// Copies all data of the source into this empty stream, and puts it on the disk. Holes stay holes.
@@ -105,12 +105,12 @@ impl Open {
                 }
                 let length = usize::try_from(end - at).map_or(PIECE_BYTES, |rest| rest.min(PIECE_BYTES));
                 let from = Arc::clone(&source.handle);
-                if !self.change(caller, (&WRITE, Cost::Long), move |copy| copy.copy_from(&from, at, at, length)).await? {
+                if !self.change(caller, &WRITE, move |copy| copy.copy_from(&from, at, at, length)).await? {
                     return Err(IN_USE);
                 }
             }
         }
-        self.change(caller, (&RESIZE, Cost::Long), move |copy| copy.set_len(size).and_then(|()| copy.flush())).await?;
+        self.change(caller, &RESIZE, move |copy| copy.set_len(size).and_then(|()| copy.flush())).await?;
         // A lock does not stop a client that opens the file now and overwrites it.
         let now = source.run(caller, Cost::Long, Handle::stat).await?;
         if now.size == size && now.links > 0 { Ok(()) } else { Err(IN_USE) }

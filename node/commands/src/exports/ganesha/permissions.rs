@@ -200,7 +200,7 @@ impl Permissions {
         if self.squash != "no_root_squash" {
             words.push(format!("anonuid={},anongid={}", self.anonymous_uid, self.anonymous_gid));
         }
-        let mut options = ExportOptions::try_parse(&words.join(",")).map_err(|fault| fault.to_string())?;
+        let mut options = ExportOptions::parse(&words.join(",")).map_err(|fault| fault.to_string())?;
         options.manages_gids = manages_gids;
         Ok(Rights { options, security, has_nfs_3: self.protocols.has_3 })
     }

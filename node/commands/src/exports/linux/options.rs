@@ -54,7 +54,7 @@ pub(super) fn is_known_to_linux(option: &str) -> bool {
         None if MOUNT_POINT.contains(&option) => true,
         // A share's key takes more than Linux does: these words, any case, and other separators.
         None if ["", "fsid", "manage_gids"].contains(&option) => false,
-        None => option.chars().all(|letter| letter.is_ascii_lowercase() || letter == '_') && ExportOptions::parse(option).is_some(),
+        None => option.chars().all(|letter| letter.is_ascii_lowercase() || letter == '_') && ExportOptions::parse(option).is_ok(),
     }
 }
 
@@ -117,7 +117,7 @@ fn options_with(limits: Limits, others: &[&str]) -> Result<ExportOptions, Unknow
     let words = LIMITS.iter().zip(limits).map(|((sets, lifts), holds)| if holds { *sets } else { *lifts });
     // The share's key `nfs_root_squash` says that for all networks.
     let words: Vec<&str> = words.filter(|word| *word != "root_squash").chain(others.iter().copied()).collect();
-    ExportOptions::try_parse(&words.join(","))
+    ExportOptions::parse(&words.join(","))
 }
 
 /// A share has one rule for all flavors of a client, so each limit of any flavor holds.
