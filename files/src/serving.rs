@@ -6,21 +6,17 @@
 //! | `shares`, `list`, `slot` | keep the list of shares |
 //! | `polling`, `supervisor`, `answer`, `verdict` | serve a share only while its folder is the one that the other nodes have |
 //! | `outage`, `rounds`, `fencing` | notice storage that hangs, and follow a fence |
-//! | `notices`, `deletions`, `doubts` | act on the table's orders, and on what a lost node has left |
-//! | `upkeep`, `snapshots`, `table_use` | the regular work |
-//! | `near`, `console`, `describe`, `find` | answer operators and other nodes |
+//! | `notices`, `doubts` | act on the table's orders, and on what a lost node has left |
+//! | `upkeep`, `snapshots` | the regular work |
+//! | `near`, `console`, `find` | answer operators and other nodes |
 
-mod accounts;
 mod answer;
 mod cluster;
 mod console;
-mod deletions;
-mod describe;
 mod doubts;
 mod fencing;
 mod find;
 pub(crate) mod folder;
-mod ids;
 mod inner;
 mod list;
 mod members;
@@ -36,11 +32,9 @@ mod shares;
 pub(crate) mod slot;
 mod snapshots;
 mod supervisor;
-mod table_use;
 mod upkeep;
 mod users;
 mod verdict;
-mod warnings;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,13 +2,11 @@
 //! checks (`security`).
 
 pub(crate) mod extended;
-mod fence;
 mod folders;
 mod homes;
 pub mod samba;
 pub(crate) mod security;
 mod space;
-mod tops;
 mod usage;
 mod version;
 mod view;
@@ -18,18 +16,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use identity::Token;
+use lease::OpenId;
 use policy::ShareSpec;
 use storage::{Abilities, Journal, Setting, SmbPath, Storage, Volume};
 
-pub(crate) use self::tops::{entries_in, possible_tops};
+pub(crate) use self::folders::{entries_in, possible_tops};
 pub use self::view::{Connecting, NotConnected};
 pub(crate) use self::view::{View, top};
 use crate::base::budget::{self, Descriptors, Readers};
 use crate::base::notify::{Changes, Signals};
-use crate::base::rate::Limiter;
 use crate::base::registration::{Concern, Registration};
 use crate::base::traffic::Traffic;
 use crate::base::{AccessMask, Cost, work};
+use crate::table::Service;
 
 /// A share that is served.
 #[derive(Debug)]
@@ -126,10 +125,6 @@ impl Share {
         &self.registration.traffic
     }
 
-    pub(crate) fn limiter(&self) -> &Limiter {
-        &self.registration.limiter
-    }
-
     /// Runs file work on the threads of the share's volume.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
@@ -179,5 +174,30 @@ impl Share {
     /// The folder that the client sees, if that depends on a user. The audit log's paths begin there.
     pub fn home(&self) -> Option<String> {
         (self.config().is_personal() && !self.is_above_homes()).then(|| self.live().top().to_string())
+    }
+
+    /// True if a fence, or the node's own reset of its connections, may have failed a call to this share. Another node can then do the request.
+    pub fn is_cut_off(&self, service: &Service) -> bool {
+        let is_suspended = service.fencing.suspension.borrow().lasts();
+        self.volume.mount().is_remote()
+            && (is_suspended || self.is_withdrawn() || service.is_lost() || service.fencing.is_cut_off())
+    }
+
+    /// True if a call to this share may have failed with `ENOENT` although its file exists. An
+    /// evicted `ceph-fuse` gives that error for each stat.
+    pub fn may_miss_files(&self, service: &Service) -> bool {
+        self.volume.mount().is_of_ceph() && self.is_cut_off(service)
+    }
+
+    /// True if the share is on CephFS, and the node has been suspended since its start. The
+    /// kernel's client then keeps an error for each file whose cached writes it has discarded.
+    pub(crate) fn may_have_been_evicted(&self, service: &Service) -> bool {
+        self.volume.mount().is_of_ceph() && service.fencing.suspension.borrow().count > 0
+    }
+
+    /// Tells the operator that a client has asked in vain for an open from before a failover.
+    pub fn note_lost_open(&self, service: &Service, open: OpenId, path: Option<&str>) {
+        let config = self.config();
+        service.fencing.damage.lock().note_lost_open(open, (config.volume, &config.name), path);
     }
 }

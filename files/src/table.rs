@@ -5,13 +5,11 @@
 //! When the incarnation ends, all of its sessions and opens end. The next one begins with nothing.
 
 mod calls;
-mod closes;
 mod creating;
 mod deletion;
 pub(crate) mod fencing;
 mod intents;
 mod locks;
-mod nfs_notices;
 mod own_node;
 mod promises;
 mod sessions;
@@ -39,8 +37,8 @@ pub(crate) use self::creating::{EarlierLookup, Maker};
 use self::fencing::Fencing;
 pub(crate) use self::intents::{NamesMark, open_at};
 pub(crate) use self::locks::Lock;
-pub use self::nfs_notices::{NfsListener, NfsNotice};
 pub use self::own_node::OwnNode;
+pub use self::sessions::{NfsListener, NfsNotice};
 pub(crate) use self::unrecorded::{Ungranted, Unrecorded};
 pub use self::unstored::FenceOrders;
 use crate::base::budget::TableBudget;
@@ -80,7 +78,7 @@ pub struct Service {
     runtime: tokio::runtime::Handle,
     looks: unrecorded::Looks,
     locks: locks::Locks,
-    closes: closes::Closes,
+    closes: promises::Closes,
     /// Which node the service is attached to.
     attachment: watch::Receiver<Option<Attached>>,
     reports: Arc<Semaphore>,
@@ -125,7 +123,7 @@ impl Service {
             runtime: tokio::runtime::Handle::current(),
             looks,
             locks: unlocked,
-            closes: closes::Closes::default(),
+            closes: promises::Closes::default(),
             attachment,
             reports,
             unconfirmed_deletions: Arc::default(),

@@ -37,7 +37,7 @@ const CONFINED: [(&str, &str, &[&str], &str); 12] = [
     ("smb/src/", "tenure_sdk::Server;", &[], "only the file service asks the lease table"),
     ("smb/src/", "CallError", &[], "only the file service asks the lease table"),
     ("files/src/", "NtStatus", &[], "the file service has its own errors"),
-    ("files/src/", "spawn_blocking", &["serving/describe.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
+    ("files/src/", "spawn_blocking", &["serving/near.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
     ("files/src/", "block_in_place", &["serving/cluster.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
     ("files/src/", "is_mac", &[], "the front end recognises clients, and passes their `Needs`"),
     ("files/src/", "_linux", &[], "the front end recognises clients, and passes their `Needs`"),

@@ -4,7 +4,6 @@ mod account;
 mod check;
 pub mod controller;
 mod files;
-mod forest;
 mod groups;
 pub mod idmap;
 mod keytab;

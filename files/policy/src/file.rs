@@ -5,10 +5,10 @@ use identity::sid::{ADMINISTRATORS, ANONYMOUS, CREATOR_GROUP, CREATOR_OWNER, EVE
 use storage::Kind;
 use terms::access::AccessMask;
 
-use crate::config::ShareConfig;
 use crate::descriptor::{DACL_PRESENT, Descriptor};
 use crate::list::{self, CONTAINER_INHERIT, Entry, INHERIT_ONLY, OBJECT_INHERIT};
 use crate::model::{CONTROL, NEED_WRITE};
+use crate::spec::ShareConfig;
 use crate::unix_marks::{UnixMarks, stores_unix_rules};
 
 /// A user's rights to a file. `own` is its stored descriptor, and `above` has those of its folders.

@@ -9,29 +9,22 @@
 //! | What does a mode mean for an ACL, and an ACL for a mode? | [`model`] |
 
 mod access;
-mod config;
 pub mod descriptor;
 mod export;
 pub mod file;
-mod ids;
-mod inherit;
 pub mod list;
 pub mod model;
 mod recycling;
 mod spec;
-mod standing;
 #[cfg(test)]
 mod tests;
 mod unix;
 pub mod unix_marks;
 mod unix_numbers;
 
-pub use self::config::{PIPES, ShareConfig};
 pub use self::descriptor::Descriptor;
 pub use self::export::{ExportOptions, NfsSecurity, UnknownOption, UnknownSecurity};
-pub use self::ids::{Mapped, OwnerChange, own_ids};
 pub use self::recycling::{BINS, Recycling, has_bins_in, is_of_bins, may_be_parent_of_bins};
-pub use self::spec::{Homes, Protocol, ServerRules, ShareSpec, is_variable, names};
-pub use self::standing::Standing;
-pub use self::unix::{Permissions, UnixRules};
+pub use self::spec::{Homes, PIPES, Protocol, ServerRules, ShareConfig, ShareSpec, Standing, is_variable, names};
+pub use self::unix::{Mapped, OwnerChange, Permissions, UnixRules, own_ids};
 pub use self::unix_numbers::UnixNumber;

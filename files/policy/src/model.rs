@@ -8,7 +8,6 @@
 //! | --- | --- |
 //! | `bits` | three bits of a mode to rights, and back |
 //! | `acl` | chmod, chown and the mode of a new file to changes of an ACL |
-//! | `mask` | the group's bits of a mode to a limit for named users and groups |
 //! | `host_user` | the mode of a host user's file to a limit for the ACL that it inherits |
 //! | `to_host` | an ACL to the host's POSIX ACLs |
 //! | `from_host` | the host's mode and POSIX ACLs to an ACL |
@@ -19,7 +18,6 @@ pub mod bits;
 pub mod chmod_by_acl;
 pub mod from_host;
 mod host_user;
-mod mask;
 #[cfg(test)]
 mod tests;
 pub mod to_host;

@@ -1,20 +1,26 @@
-//! The settings that can change while a share is served, and who may use it.
+//! The settings of a share, and who may use it.
 
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::net::IpAddr;
 use std::ops::Deref;
+use std::path::PathBuf;
 
 use identity::unix::UnixId;
 use identity::{Sid, Token};
 use ipnet::IpNet;
-use lease::ShareId;
+use lease::{ShareId, VolumeId};
 use storage::{HostView, Name, Pattern, SnapshotFolder};
 use terms::access::AccessMask;
 
-use crate::config::ShareConfig;
 use crate::export::{ExportOptions, NfsSecurity};
 use crate::recycling::Recycling;
 use crate::unix::{Permissions, UnixRules};
+
+/// The share of named pipes, which every server has.
+pub const PIPES: &str = "IPC$";
+/// What a share's name has none of (MS-FSCC 2.1.6).
+const NOT_IN_NAMES: &[char] = &['"', '\\', '/', '[', ']', ':', '|', '<', '>', '+', '=', ';', ',', '*', '?'];
 
 /// All settings of a share. It derefs to those that a node's file can have.
 ///
@@ -269,6 +275,20 @@ impl ShareSpec {
             Protocol::Nfs => self.exports_to(address) && self.lists_admit(token),
         }
     }
+
+    /// The user's standing under the share's present keys.
+    pub fn standing(&self, token: &Token) -> Standing {
+        let unix = &self.unix;
+        let mut hasher = DefaultHasher::new();
+        for token in [token].into_iter().chain(&unix.force_user) {
+            token.hash_identity(&mut hasher);
+        }
+        let forced_gid = unix.force_group.as_ref().map(|(_, gid)| gid);
+        (forced_gid, unix.forces_only_members, unix.guest_only, &unix.missing_account).hash(&mut hasher);
+        (self.permissions == Some(Permissions::Unix), unix.lists_only, &self.veto).hash(&mut hasher);
+        (names(&unix.admins, token), self.is_read_only_for(token)).hash(&mut hasher);
+        Standing(hasher.finish())
+    }
 }
 
 /// The protocol of a request.
@@ -279,3 +299,49 @@ pub enum Protocol {
     /// The client's address lets it in. The front end checks the share's `nfs_security`.
     Nfs,
 }
+
+/// One share.
+#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own, as an operator writes it")]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ShareConfig {
+    /// What clients call it, in whatever case.
+    pub name: String,
+    /// The directory of the host that is served. Every node serves the same one.
+    pub path: PathBuf,
+    /// The volume that its files are on, for the lease table: the same on every node, and no other share's.
+    pub volume: VolumeId,
+    /// The share whose settings hold, for the lease table; 0 for one without.
+    pub share: ShareId,
+    /// Whether a client that does not say who it is may use it.
+    pub anonymous: bool,
+    /// Whether nothing on it may be changed.
+    pub read_only: bool,
+    /// Symbolic links are followed if their target is in the share.
+    pub follow_symlinks: bool,
+    /// The list of shares shows it only to users who may list its top folder.
+    pub hide_if_denied: bool,
+    /// The server may answer in folders that it alone uses before the log has the request.
+    /// A node sets this only for `early_answers = true`, and not for a share that lacks the key.
+    pub early_answers: bool,
+    /// SMB2_SHARE_CAP_CONTINUOUS_AVAILABILITY (MS-SMB2 2.2.10): persistent handles are granted on it.
+    pub continuously_available: bool,
+    /// SMB2_SHARE_CAP_SCALEOUT (MS-SMB2 2.2.10): clients know then that nobody caches writes or handles on it.
+    pub scale_out: bool,
+}
+
+impl ShareConfig {
+    /// Why no client could connect to a share that is called so, if none could.
+    pub fn unreachable_as(name: &str) -> Option<&'static str> {
+        if name.eq_ignore_ascii_case(PIPES) {
+            return Some("that is the share of named pipes");
+        }
+        name.contains(NOT_IN_NAMES).then_some("the name of a share has none of \" \\ / [ ] : | < > + = ; , * ?")
+    }
+}
+
+/// A hash of all that the catalog decides about a user's rights to the files of a share.
+///
+/// An open keeps its rights when its file's permissions change, as on Windows and in POSIX. So a
+/// front end checks an open again only if its user's standing has changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Standing(u64);

@@ -4,12 +4,10 @@
 
 mod descriptors;
 mod kept;
-mod listings;
 mod memory;
 mod parts;
 mod queues;
 mod readers;
-mod searches;
 mod table;
 
 use std::collections::BTreeMap;
@@ -26,13 +24,11 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 pub use self::descriptors::{Descriptors, OF_CONNECTION, descriptor_refusals};
 pub(crate) use self::descriptors::{OF_CREATE, OF_SHARE, note_refusal};
 pub use self::kept::{Charged, Kept, OverBudget, budget_refusals, state_in_use};
-pub(crate) use self::listings::ListingTurn;
-use self::listings::Listings;
 pub use self::memory::{Memory, MemoryAccount, cache_bytes, memory_in_use, memory_limit, memory_waits};
 pub use self::parts::{Part, Parts, host, network};
-pub(crate) use self::queues::Queues;
+pub(crate) use self::queues::{ListingTurn, Queues};
+use self::queues::{Listings, Searches};
 pub(crate) use self::readers::{Reader, Readers};
-use self::searches::Searches;
 pub use self::table::table_room;
 pub(crate) use self::table::{Account, Growth, TableBudget, TableReservation};
 

@@ -45,7 +45,7 @@ impl Changes {
         charged: Charged,
     ) -> Arc<Watch> {
         // It hears this node at once: what changes from here on may be in no listing.
-        let watch = self.watches.add(directory, |listed| Watch::new(listed, directory.1, (tree, filter), budget, charged));
+        let watch = self.watches.add(directory, |listed| Watch::new(listed, directory.1, tree, filter, budget, charged));
         if let Some(relay) = &self.relay {
             relay.catch_up().await;
             watch.hear_others();

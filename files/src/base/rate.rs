@@ -106,7 +106,7 @@ impl Limiter {
                 let mut bucket = self.bucket.lock();
                 match bucket.fill(&config(), Instant::now()) {
                     Duration::ZERO => {
-                        turn.note_passed();
+                        turn.has_passed = true;
                         return bucket.spend(bytes);
                     }
                     wait => wait,

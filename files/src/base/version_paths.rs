@@ -1,16 +1,13 @@
 //! Remembers the paths of the previous versions that NFS clients use, because a file handle has only
 //! hints to its path.
 
-pub(crate) mod awaiting;
-
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use lease::{FileId, VolumeId};
-use parking_lot::Mutex;
+use lease::{FileId, FileKey, VolumeId};
+use parking_lot::{Mutex, RwLock};
 use storage::NamedSnapshot;
 
-use self::awaiting::AwaitingFolders;
 use super::budget::cache_bytes;
 use crate::base::terms::{FileError, Name, SmbPath};
 
@@ -19,6 +16,9 @@ const CACHE_DIVISOR: u64 = 16;
 /// The memory of a remembered path with its snapshot, and of each name besides its text.
 const PATH_BYTES: usize = 256;
 const NAME_BYTES: usize = 64;
+/// The node empties the set at this size. A client then sees the `.snapshot` of a forgotten folder
+/// only after that folder has changed.
+const FOLDERS_MAX: usize = 4096;
 
 /// A path below a `.snapshot`.
 #[derive(Debug, Clone)]
@@ -71,5 +71,30 @@ impl VersionPaths {
         if known.newer.insert(key, path).is_none() {
             known.newer_bytes += bytes as u64;
         }
+    }
+}
+
+/// The folders in which a client has looked for `.snapshot` before their first snapshot.
+///
+/// Linux caches a missing name until its folder changes, and a snapshot changes no folder. So the
+/// node reports these folders as changed whenever a client asks.
+#[derive(Debug, Default)]
+pub(crate) struct AwaitingFolders(RwLock<BTreeSet<FileKey>>);
+
+impl AwaitingFolders {
+    pub(crate) fn note(&self, folder: FileKey) {
+        let mut folders = self.0.write();
+        if folders.len() >= FOLDERS_MAX {
+            folders.clear();
+        }
+        folders.insert(folder);
+    }
+
+    pub(crate) fn forget(&self, folder: &FileKey) {
+        self.0.write().remove(folder);
+    }
+
+    pub(crate) fn has(&self, folder: &FileKey) -> bool {
+        self.0.read().contains(folder)
     }
 }

@@ -1,6 +1,5 @@
 //! Who makes a request, and how that client waits for the lease table and for storage.
 
-mod parking_backoff;
 mod request;
 mod waiter;
 
@@ -9,16 +8,16 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::{BackoffBuilder as _, ExponentialBackoff, ExponentialBuilder};
 use identity::Token;
 use lease::{Limit, Rejection, SessionId};
 use policy::Protocol;
 use storage::{NoRoom, SmbPath};
 use tenure_sdk::PendingRequest;
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::parking_backoff::ParkingBackoff;
 pub use self::request::{Needs, Purpose, Request};
 pub use self::waiter::{Progress, SilentWaiter, TooManyWaiting, Waiter};
 use super::Open;
@@ -30,6 +29,9 @@ use crate::table::{Departure, Service};
 
 /// How long a parked request waits before the front end learns that it will take long. Most clients answer a break sooner.
 const LONG_WAIT_AFTER: Duration = Duration::from_millis(20);
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+/// The least time between two retries of one client, because each retry costs a log entry.
+const RETRY_GAP: Duration = Duration::from_millis(4);
 
 /// One request of one client.
 #[derive(Debug)]
@@ -293,5 +295,44 @@ impl Caller<'_> {
         }
         self.waiter.allow_long_wait()?;
         Ok(pending.answer().await.map_err(Error::from))
+    }
+}
+
+const PAUSES: ExponentialBuilder =
+    ExponentialBuilder::new().with_min_delay(Duration::from_millis(100)).with_max_delay(PAUSE_MAX).without_max_times();
+
+/// The backoff of one request.
+///
+/// It keeps the request waiting in its node while the table has no room to park it on its file.
+/// Thousands of clients may open one file during one break, and one client can fill a file's line
+/// on purpose. Neither is a reason to refuse the next request.
+#[derive(Debug)]
+pub(crate) struct ParkingBackoff(ExponentialBackoff);
+
+impl ParkingBackoff {
+    pub(crate) fn new() -> ParkingBackoff {
+        ParkingBackoff(PAUSES.build())
+    }
+
+    pub(crate) fn is_cause_of(error: &Error) -> bool {
+        matches!(error, Error::Rejected(Rejection::LimitReached(Limit::ParkedOpensPerFile)))
+    }
+
+    /// Waits until the request may ask the table again. The client can cancel the wait.
+    #[tenure_boxed::boxed]
+    pub(crate) async fn wait(&mut self, caller: &mut Caller<'_>) -> Result<()> {
+        caller.waiter.note(Progress::Parked);
+        caller.waiter.allow_long_wait().map_err(|_| Error::Rejected(Rejection::LimitReached(Limit::ParkedPerClient)))?;
+        let client = caller.client().cloned();
+        let cancel = caller.request.cancellation.clone();
+        let pause = async {
+            sleep(self.0.next().unwrap_or(PAUSE_MAX)).await;
+            if let Some(client) = client {
+                let _turn = client.retry_turn.lock().await;
+                sleep(RETRY_GAP).await;
+            }
+        };
+        cancel.run_until_cancelled(pause).await.ok_or(Error::Rejected(Rejection::Cancelled))?;
+        caller.check_client_stays()
     }
 }

@@ -10,7 +10,6 @@ mod empty_stream;
 mod finish;
 mod follow;
 mod grant;
-mod link;
 mod obstacles;
 mod recognize;
 mod resolve;
@@ -64,14 +63,16 @@ impl Share {
         self.follow_size(caller).await;
         wanted.path = self.spelled(caller, wanted.path).await?;
         self.follow_exports(&caller.service);
-        let of_link = link::may_be_meant(self, &wanted).then(|| wanted.clone());
+        let of_link = follow::may_mean_link(self, &wanted).then(|| wanted.clone());
         let opened = if empty_stream::may_count_as_absent(self, caller, &wanted) {
             Box::pin(empty_stream::open_stream(caller, self, wanted)).await
         } else {
             self.open_file(caller, wanted, maker).await
         };
         let opened = match (opened, of_link) {
-            (Err(Error::File(storage::Error::AccessDenied)), Some(wanted)) => Box::pin(link::open(caller, self, wanted)).await,
+            (Err(Error::File(storage::Error::AccessDenied)), Some(wanted)) => {
+                Box::pin(follow::open_link(caller, self, wanted)).await
+            }
             (opened, _) => opened,
         };
         if let Ok(Created { open, .. }) = &opened {

@@ -4,7 +4,6 @@
 //! lead to them. If they do not, the caller starts again from the names.
 
 mod hold;
-mod rival_deletion;
 mod special;
 
 use std::sync::Arc;

@@ -1,10 +1,11 @@
-//! Looks an operator's path up in the shares, as a client's open would.
+//! Looks up what an operator names: a path in the shares, as a client's open would, or a group.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use futures::future::join_all;
+use identity::{Accounts, Sid};
 use lease::{FileKey, case};
 use rpc::proto::v1 as pb;
 use storage::{Error, Name, SmbPath, Threads};
@@ -13,6 +14,7 @@ use tokio::time::timeout;
 
 use super::{Shares, Slot};
 use crate::base::Cost;
+use crate::share::security::Ids;
 
 /// How long the file system may take for one step.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -42,6 +44,16 @@ impl Shares {
         let volume = share.volume.clone();
         let real = in_time(share.run(Cost::Long, move || Ok(volume.open_known(&path, &file)?.path().for_operators()))).await;
         real.unwrap_or_else(|_| in_table.to_owned())
+    }
+
+    /// The gid of a group of the catalog or the domain. None if it has none.
+    #[boxed]
+    pub async fn gid_of_group(&self, accounts: Accounts<'_>, group: Sid) -> Result<Option<u32>, String> {
+        let ids = Ids::new(accounts);
+        let mut mapped = ids.known([group.clone()]);
+        ids.complete(&mut mapped).await?;
+        let own = mapped.get(&group).and_then(|ids| ids.first());
+        Ok(own.filter(|id| !id.is_user()).map(|id| id.number()))
     }
 }
 

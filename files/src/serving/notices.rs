@@ -1,18 +1,23 @@
-//! Starts an incarnation, and passes on what the lease table and the shares tell its front end.
+//! Starts an incarnation, and takes up what the lease table and the shares tell it. It deletes the
+//! files that have lost their last open without a close, and passes the rest on to the front end.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{Break, ClientGuid, ConnectionId, LeaseKey, OpenId, OplockBreak, SessionId};
+use lease::{Break, ClientGuid, Command, ConnectionId, LeaseKey, OpenId, OplockBreak, SessionId};
 use rpc::NearTable;
 use tenure_boxed::boxed;
-use tenure_sdk::{ClientError, Notice as OfTable, ServerOptions};
+use tenure_sdk::{ClientError, Deletion, Notice as OfTable, ServerOptions};
 use tokio::sync::watch;
+use tokio::time::sleep;
 
 use super::Shares;
 use super::doubts::follow_intents;
 use crate::operations::posix::NfsNotice;
 use crate::table::Service;
+
+/// How often the service looks again for a node that serves the share of a file that it has to delete.
+const UNSERVED_RETRY: Duration = Duration::from_millis(500);
 
 /// Something that a front end has to pass on to a client, or do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,6 +66,35 @@ impl Shares {
         tokio::spawn(follow_intents(Arc::clone(&self), Arc::downgrade(&service), service.intent_counts.clone()));
         let withdrawals = self.withdrawals.subscribe();
         Ok((Arc::clone(&service), Notices { shares: self, service, of_table, withdrawals }))
+    }
+
+    /// Carries out the table's order. If only other nodes serve the file's share, the table is asked to pass it on.
+    pub(super) async fn delete_for_table(self: Arc<Self>, service: Arc<Service>, deletion: Deletion) {
+        let volume = deletion.file.volume;
+        if self.of_volume(volume).is_none() && !self.has_removed(volume) {
+            tracing::warn!(name = %deletion.name, "cannot delete a file for the cluster: no share of this node has its volume");
+        }
+        let decline = Command::DeclineDeletion { file: deletion.file.clone() };
+        while service.allows() {
+            // The removal of a share touches none of its files.
+            if self.has_removed(volume) && service.table.report_deleted(deletion.file.clone()).await.is_ok() {
+                return;
+            }
+            if let Some(share) = self.of_volume(volume).and_then(|slot| slot.served_now()) {
+                // No client waits for the result, and the log has a failure.
+                let delete = service.delete(&share, deletion.file.clone(), &deletion.name);
+                if share.registration.contain("a deletion", delete).await.is_none() {
+                    // Report the deletion as done, although the file stays. Otherwise the table
+                    // would pass the deletion to the next node, which would panic too.
+                    service.report_deleted(deletion.file).await;
+                }
+                return;
+            }
+            sleep(UNSERVED_RETRY).await;
+            if self.is_served_elsewhere(volume) && service.table.call(&decline).await.is_ok() {
+                return;
+            }
+        }
     }
 }
 

@@ -1,10 +1,8 @@
 //! Compares the folder of one share with the other nodes, begins to serve it, and stops when it is not the right one any more.
 
-mod calls;
 mod claim;
 mod compare;
 mod serve;
-mod write_cache;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -24,7 +22,7 @@ use super::folder::{Folder, Probes};
 use super::members::{Member, Members};
 use super::slot::State;
 use super::verdict::{self, Relation, Verdict};
-use super::{Shares, Slot, ids, inner, overlaps, permissions};
+use super::{Shares, Slot, inner, overlaps, permissions};
 use crate::share::Share;
 
 /// How often the node looks whether the share's path still leads to its folder.
@@ -269,7 +267,7 @@ impl Supervisor<'_> {
     }
 
     fn id_conflict(&self, serves: bool, members: &[Member]) -> Option<String> {
-        ids::conflict(&self.slot.config().name, self.slot.config().share.get(), serves, members)
+        overlaps::conflict(&self.slot.config().name, self.slot.config().share.get(), serves, members)
     }
 
     /// Adds the defects that earlier probes have found, unless the mount has changed since.
@@ -434,6 +432,36 @@ impl Supervisor<'_> {
             self.logged.clone_from(&state.problems);
         }
         self.slot.state.send_replace(state);
+    }
+
+    async fn on_path<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Path) -> storage::Result<T> + Send + 'static,
+    ) -> storage::Result<T> {
+        let path = self.slot.config().path.clone();
+        self.on_file_system(move || work(&path)).await
+    }
+
+    /// Waits for the file system. If that takes long, operators and the address pool learn that it
+    /// hangs.
+    async fn on_file_system<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> storage::Result<T> + Send + 'static,
+    ) -> storage::Result<T> {
+        let mut working = std::pin::pin!(self.slot.supervisor_thread.run(work));
+        if let Ok(done) = timeout(Share::HANGS_AFTER, &mut working).await {
+            return done;
+        }
+        tracing::warn!(share = self.slot.config().name, "the share's file system does not answer");
+        self.slot.state.send_modify(|state| (state.hangs, state.problems) = (true, vec![rpc::HANGS.to_owned()]));
+        let done = working.await;
+        // The next report follows the probes, which can take a minute on storage that is busy.
+        self.slot.state.send_modify(|state| {
+            if state.served.is_some() {
+                (state.hangs, state.problems) = (false, Vec::new());
+            }
+        });
+        done
     }
 }
 

@@ -1,5 +1,7 @@
-//! The regular work for a share that is served: its quota, a look at its snapshots and its mount, and its recycle bins.
+//! The regular work for a share that is served: its quota, a look at its snapshots and its mount,
+//! its recycle bins, and its warnings.
 
+use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -121,6 +123,9 @@ impl Shares {
         let serves = |member: &Member| member.share(share).is_some_and(|share| share.served && !share.hangs);
         !members.iter().any(|member| member.name < running.node && serves(member))
     }
+
+    /// The warning about a mount that has turned read-only, as ext4 does after an error.
+    pub const TURNED_READ_ONLY: &str = "its mount has turned read-only, so clients cannot write";
 }
 
 impl Slot {
@@ -138,5 +143,20 @@ impl Slot {
     /// True if the node serves the share from a file system on which it cannot enforce the key `size`.
     pub fn only_shows_size(&self) -> bool {
         self.served_now().is_some_and(|share| !share.volume.mount().is_of_ceph())
+    }
+
+    pub(crate) fn warn_of_read_only_mount(&self, has_turned: bool) {
+        let warning = (has_turned && !self.config().read_only).then(|| Shares::TURNED_READ_ONLY.to_owned());
+        self.served_now().inspect(|share| share.warn(Concern::ReadOnly, warning));
+    }
+
+    /// Sets or ends the warning that NFS clients cannot reach the share through this node.
+    pub fn warn_of_nfs(&self, warning: Option<String>) {
+        self.served_now().inspect(|share| share.warn(Concern::Nfs, warning));
+    }
+
+    /// Sets or ends the warning that a client asks for a version of NFS that it cannot get.
+    pub fn warn_of_nfs_version(&self, client: IpAddr, warning: Option<String>) {
+        self.served_now().inspect(|share| share.warn(Concern::NfsVersion(client), warning));
     }
 }

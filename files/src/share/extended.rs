@@ -59,11 +59,7 @@ pub(crate) fn copy_from_host(handle: &Handle, attributes: Vec<ClientAttribute>) 
 }
 
 /// Sets or removes the attribute with exactly this name, as setxattr(2) does. With `must_exist` it fails unless the attribute's presence is that.
-pub(crate) fn set_exactly(
-    handle: &Handle,
-    (name, value): (Vec<u8>, Option<Vec<u8>>),
-    must_exist: Option<bool>,
-) -> storage::Result<()> {
+pub(crate) fn set_exactly(handle: &Handle, name: Vec<u8>, value: Option<Vec<u8>>, must_exist: Option<bool>) -> storage::Result<()> {
     if !(1..=u8::MAX.into()).contains(&name.len()) {
         return Err(storage::Error::InvalidName);
     } else if value.as_ref().is_some_and(|value| value.len() > u16::MAX.into()) {
@@ -102,6 +98,7 @@ pub(crate) fn set(handle: &Handle, attributes: Vec<FullEa>) -> storage::Result<(
 
 #[cfg(test)]
 mod tests {
+    use hex_literal::hex;
     use storage::{Attributes, Kind, SmbPath, Volume};
 
     use super::*;
@@ -160,5 +157,26 @@ mod tests {
             add("B");
         });
         assert_eq!(of(&file).expect("read").len(), 2 * COUNT);
+    }
+
+    /// The form in which older versions read and write it must stay what it is.
+    #[test]
+    fn older_nodes_see_names_in_capitals() {
+        let attributes = [attribute("user.Colour", "red"), attribute("B", "2")];
+        let bytes = kept::encode(&attributes).expect("short");
+        let first = hex!("1c000000 00 0b 0300 555345522e434f4c4f5552 00 726564 cf07 000000");
+        assert_eq!(bytes, [&first[..], &hex!("00000000 00 01 0100 42 00 32")].concat());
+        assert_eq!(kept::decode(&bytes), attributes);
+        let seen = crate::base::terms::ea_format::decode_attributes(&bytes);
+        assert_eq!(seen, Ok(vec![attribute("USER.COLOUR", "red"), attribute("B", "2")]));
+    }
+
+    #[test]
+    fn what_had_room_before_has_room_now() {
+        let full = attribute("colour", &"x".repeat(EA_BYTES_MAX - 15));
+        let bytes = kept::encode(std::slice::from_ref(&full)).expect("it fits without its case");
+        assert_eq!(kept::decode(&bytes), [FullEa { name: b"COLOUR".to_vec(), ..full.clone() }]);
+        let longer = FullEa { value: [full.value, vec![0]].concat(), ..full };
+        assert_eq!(kept::encode(&[longer]), None);
     }
 }

@@ -20,22 +20,20 @@ mod nfs_acl;
 mod nfs_user;
 mod of_handle;
 mod posix;
-mod posix_acl;
 mod private;
-mod smb_posix;
 mod special;
-mod standing;
 mod unix;
 
-pub(crate) use identity::Token;
+pub use self::posix::PosixAcls;
 
 pub(crate) use check::for_samba;
 pub use explain::Explanation;
+pub(crate) use identity::Token;
 pub(crate) use ids::{Ids, OfHost};
 pub use kerberos_user::KerberosUser;
+pub(crate) use new::Creation;
 pub use nfs_acl::Ace;
 pub(crate) use nfs_acl::{nfs_acl, with_nfs_acl};
 pub use nfs_user::PlannedUsers;
 pub(crate) use of_handle::take_along;
-pub use posix_acl::PosixAcls;
 pub(crate) use private::OwnFolder;

@@ -8,9 +8,8 @@ mod flush;
 pub(crate) mod host_file;
 mod pages;
 mod permissions;
-pub(crate) mod stamp;
 pub(crate) mod streams;
-mod times;
+pub(crate) mod times;
 
 use std::fs::File;
 use std::os::fd::AsFd;

@@ -40,6 +40,9 @@ mod names;
 mod tests;
 mod volume;
 
+pub use self::handle::times::Stamp;
+pub use self::names::listing_attributes::UnopenedFile;
+
 pub use base::attributes::Attributes;
 pub use base::error::{Error, NoRoom, Result};
 pub use base::formats::acl::{Acl, AclTag};
@@ -63,7 +66,6 @@ pub use features::snapshots::named::NamedSnapshot;
 pub use handle::Handle;
 pub use handle::first_look::{FirstLook, JustOpened};
 pub use handle::host_file::SharedFile;
-pub use handle::stamp::Stamp;
 pub use handle::streams::StreamInfo;
 pub use mount::abilities::Abilities;
 pub use mount::claims::{Claim, Claims, ClaimsVersion};
@@ -87,7 +89,6 @@ pub use names::object::{FoundObject, Object};
 pub use names::rename::Relocation;
 pub use names::special::{Special, SpecialKind};
 pub use names::unfinished::CreationState;
-pub use names::unopened::UnopenedFile;
 pub use names::window::Window;
 pub use volume::cache::budget::limit_caches;
 pub use volume::cluster::{Cluster, ClusterLock, Term};

@@ -22,7 +22,6 @@ pub(crate) mod reach;
 mod shortcomings;
 pub(crate) mod snapshots;
 pub(crate) mod storage;
-pub(crate) mod tree;
 pub(crate) mod write_cache;
 pub(crate) mod xattr;
 

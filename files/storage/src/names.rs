@@ -19,6 +19,5 @@ pub(crate) mod special;
 mod symlinks;
 pub(crate) mod unfinished;
 mod unlisted;
-pub(crate) mod unopened;
 pub(crate) mod walk;
 pub(crate) mod window;

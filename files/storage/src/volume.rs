@@ -30,7 +30,7 @@ use self::cluster::Cluster;
 use self::folder_syncs::FolderSyncs;
 use self::graveyard::Graveyard;
 use self::metadata::generation::Generations;
-use self::metadata::node_user::NodeUser;
+use self::metadata::host_owned::NodeUser;
 use self::metadata::records::Records;
 use self::places::HandleIndex;
 use self::version::Snapshots;

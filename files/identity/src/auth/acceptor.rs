@@ -1,7 +1,6 @@
 //! The exchange of tokens: NTLMSSP or Kerberos, alone or with SPNEGO around them.
 
 mod pass_through;
-mod pieces;
 mod tickets;
 
 use std::sync::Arc;
@@ -23,6 +22,8 @@ pub const TOKEN_BYTES_MAX: usize = 16 * 1024;
 
 /// Seconds from 1601 to 1970.
 const FILETIME_UNIX_EPOCH_SECONDS: u64 = 11_644_473_600;
+/// The longest token in a domain, in bytes. A ticket grows with its groups, and this is the highest MaxTokenSize of Windows.
+const DOMAIN_TOKEN_BYTES_MAX: usize = 65_535;
 
 pub(super) fn filetime_now() -> u64 {
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -296,6 +297,27 @@ impl Acceptor {
         };
         self.state = State::Challenged(ntlm, framing);
         Ok(Step::Continue { token })
+    }
+
+    /// Joins a token that SPNEGO has cut into pieces (MS-SPNG 3.1.5.9). Windows does so above 4
+    /// KiB, which a ticket with some 200 groups has. Returns the whole token once its last piece
+    /// has come. Memory is taken for the bytes that arrive, not for those that are announced.
+    fn join(&mut self, piece: &[u8]) -> Result<Option<Vec<u8>>, AuthError> {
+        let mut token = std::mem::take(&mut self.pieces);
+        if piece.is_empty() || matches!(self.state, State::Kerberos(_) | State::Ntlm(..) | State::Over) {
+            return Err(AuthError::Malformed);
+        }
+        token.extend_from_slice(piece);
+        let length = spnego::announced_length(&token).max(token.len());
+        let bytes_max = if self.domain.is_some() { DOMAIN_TOKEN_BYTES_MAX } else { TOKEN_BYTES_MAX };
+        if length > bytes_max {
+            self.problem = Some(format!("the client's token has {length} bytes, and at most {bytes_max} are allowed"));
+            return Err(AuthError::Malformed);
+        } else if token.len() == length {
+            return Ok(Some(token));
+        }
+        self.pieces = token;
+        Ok(None)
     }
 }
 

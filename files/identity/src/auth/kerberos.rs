@@ -9,12 +9,15 @@ pub(crate) mod issue;
 mod keytab;
 mod messages;
 mod pac;
-mod replays;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
+
 use KerberosError::Malformed;
 use der::Tag;
+use parking_lot::Mutex;
+use sha2::{Digest, Sha256};
 
 use self::asn1::{Value, application, encode, fields, number};
 pub(crate) use self::crypto::keys_of_password;
@@ -25,7 +28,6 @@ pub(crate) use self::keytab::{KeytabEntry, keytab_entry, read_keytab};
 pub(crate) use self::messages::Messages;
 pub(crate) use self::pac::Member;
 pub use self::pac::verdict_in;
-pub(crate) use self::replays::Replays;
 
 /// How far the clocks of a client and a node may differ, in seconds.
 pub(crate) const SKEW_MAX: u64 = 300;
@@ -41,6 +43,8 @@ const INVALID: u8 = 7;
 /// Types of authorization data.
 const IF_RELEVANT: u32 = 1;
 const PAC: u32 = 128;
+/// More than three thousand logons a second.
+const REMEMBERED_MAX: usize = 1 << 20;
 
 /// Why a ticket is refused, and what the operator can do. Names are the client's text, so they are quoted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -205,4 +209,24 @@ fn encrypt(key: &Key, usage: u8, plain: &[u8]) -> Vec<u8> {
 /// Says why these bytes are no keytab that a server can use, if they are none.
 pub fn check_keytab(bytes: &[u8]) -> Result<(), String> {
     Ok(read_keytab(bytes).map(drop)?)
+}
+
+/// The authenticators that this node has accepted and that are not too old yet (RFC 4120, section
+/// 3.2.3).
+#[derive(Debug, Default)]
+pub(crate) struct Replays(Mutex<BTreeSet<(u64, [u8; 32])>>);
+
+impl Replays {
+    /// Refuses an authenticator that has come before. Times are in seconds since 1970.
+    fn admit(&self, authenticator: &[u8], made: u64, now: u64) -> Result<(), KerberosError> {
+        let mut seen = self.0.lock();
+        while seen.first().is_some_and(|(made, _)| made + SKEW_MAX < now) {
+            seen.pop_first();
+        }
+        if seen.len() < REMEMBERED_MAX && seen.insert((made, Sha256::digest(authenticator).into())) {
+            Ok(())
+        } else {
+            Err(KerberosError::Replay)
+        }
+    }
 }

@@ -1,6 +1,5 @@
 //! The file of local users.
 
-mod digest;
 mod directory;
 mod edit;
 mod table;
@@ -12,10 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use directory::{Directory, DirectoryUser};
-pub use edit::{Changed, NOT_IN_NAMES, check_user_name, with_password, without_user};
-pub use table::Account;
-pub use table::sid_of_user;
+use sha2::{Digest, Sha256};
 use table::{User, UserList};
 use tokio::sync::{Notify, watch};
 use tokio::time::MissedTickBehavior;
@@ -24,6 +20,10 @@ use super::{Identity, ntlm};
 use crate::Token;
 use crate::domain::{Domain, Query};
 use crate::unix::UnixId;
+
+pub use directory::{Directory, DirectoryUser};
+pub use edit::{Changed, NOT_IN_NAMES, check_user_name, with_password, without_user};
+pub use table::{Account, sid_of_user};
 
 /// The largest file of users, in bytes: enough for 100,000 users with a SID and ten groups each.
 pub const USERS_FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
@@ -316,6 +316,18 @@ impl Users {
             let path = path.display();
             tracing::warn!(%path, "the file of users names no user, so nobody can log on with a password: tenure user add NAME adds one");
         }
+    }
+
+    /// Each user's name in capitals, with a digest of the password's hash, the SID and the groups.
+    pub fn digests(&self) -> Vec<(String, u64)> {
+        let digest = |mut account: Account| {
+            let (name, hash) = (lease::case::fold(&account.name), self.find(&account.name)?.1);
+            account.groups.sort_unstable();
+            let text = format!("{name}:{}:{}", account.sid, account.groups.join(","));
+            let digest = Sha256::new().chain_update(hash).chain_update(text).finalize();
+            Some((name, u64::from_le_bytes(*digest.first_chunk()?)))
+        };
+        self.accounts().into_iter().filter_map(digest).collect()
     }
 }
 

@@ -1,5 +1,5 @@
-//! Names and SIDs of trusted domains. LDAP has only the own domain, so the leader asks a controller
-//! with MS-LSAT.
+//! The forest, and the names and SIDs of trusted domains. LDAP has only the own domain, so the
+//! leader asks a controller with MS-LSAT.
 //!
 //! Each domain is asked separately, so that a domain that is down hides no name of another.
 
@@ -14,7 +14,7 @@ use rpc::proto::v1 as pb;
 use tokio::sync::Semaphore;
 
 use super::names::{Cache, PATIENCE};
-use super::{Account, Domain, Named, Node, Query, SidType};
+use super::{Account, Domain, Named, Node, Query, SidType, winbind};
 use crate::Sid;
 
 /// Names and SIDs in one request to the leader.
@@ -128,5 +128,35 @@ impl Domain {
 
     pub(super) fn trust_problem(&self, query: &Query) -> Option<String> {
         self.0.trusts.failures.get(&foreign_domain(self.membership().account.as_ref()?, query)?)
+    }
+
+    /// The DNS name of the forest, where Windows' picker of users starts its search. It is the
+    /// domain's own name until a controller or winbind has told it.
+    pub async fn forest(&self) -> String {
+        let config = &self.0.config;
+        if self.0.forest.get().is_none()
+            && (config.winbind || !config.controllers.is_empty() || self.membership().account.is_some())
+        {
+            // A client that has waited long enough gets the domain's name.
+            tokio::time::timeout(PATIENCE, self.ask_in_turn(self.learn_forest())).await.ok();
+        }
+        self.0.forest.get().cloned().unwrap_or_else(|| self.realm()).to_lowercase()
+    }
+
+    async fn learn_forest(&self) -> Result<(), String> {
+        // The call before this one may have learnt it.
+        if self.0.forest.get().is_none() {
+            let forest = self.ask_for_forest().await?;
+            self.0.forest.get_or_init(|| forest);
+        }
+        Ok(())
+    }
+
+    async fn ask_for_forest(&self) -> Result<String, String> {
+        if self.0.config.winbind && self.membership().account.is_none() {
+            return winbind::forest(&self.realm()).await;
+        }
+        let forest = self.at_any_controller(false, |controller| async move { controller.forest().await }).await?;
+        Ok(forest.ok_or("no controller is configured")?)
     }
 }

@@ -7,13 +7,13 @@ use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 use storage::{Acl, AclTag, Kind, UnixRights};
+use terms::access::AccessMask;
 
 use super::bits::{CONTROL, denial_of, granted_by};
 use super::*;
 use crate::descriptor::{DACL_PRESENT, Descriptor};
-use crate::ids::Mapped;
 use crate::list::{self, Entry, INHERITABLE};
-use terms::access::AccessMask;
+use crate::unix::Mapped;
 
 const OWNER: u32 = 1;
 const GROUP: u32 = 10;

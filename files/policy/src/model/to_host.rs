@@ -10,13 +10,13 @@ use identity::sid::{ANONYMOUS, CREATOR_GROUP, CREATOR_OWNER, OWNER_RIGHTS};
 use identity::unix::UnixId;
 use identity::{Sid, Token};
 use storage::{Acl, AclTag, Kind, UnixRights};
+use terms::access::AccessMask;
 
 use super::acl::user_with;
 use super::bits::{EXECUTE, bits_needed, bits_within};
 use crate::descriptor::Descriptor;
-use crate::ids::{Mapped, own_ids};
 use crate::list::{Entry, INHERIT_ONLY, INHERITABLE, entries};
-use terms::access::AccessMask;
+use crate::unix::{Mapped, own_ids};
 
 /// The bits about which the stored ACL alone decides.
 pub fn withheld_bits(rights: &UnixRights) -> u32 {

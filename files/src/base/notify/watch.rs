@@ -68,7 +68,8 @@ impl Watch {
     pub(super) fn new(
         listed: Listed,
         path: &SmbPath,
-        (tree, filter): (bool, CompletionFilter),
+        tree: bool,
+        filter: CompletionFilter,
         budget: usize,
         charged: Charged,
     ) -> Watch {

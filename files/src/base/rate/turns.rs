@@ -49,7 +49,7 @@ pub(super) struct Turn<'a> {
     session: SessionId,
     key: (u128, u64),
     cost: u128,
-    has_passed: bool,
+    pub(super) has_passed: bool,
     is_next: Arc<Notify>,
 }
 
@@ -75,10 +75,6 @@ impl Turn<'_> {
         while !self.is_first() {
             self.is_next.notified().await;
         }
-    }
-
-    pub(super) fn note_passed(&mut self) {
-        self.has_passed = true;
     }
 }
 
@@ -113,7 +109,7 @@ mod tests {
                     return false;
                 }
                 let mut first = waiting.swap_remove(waiting.iter().position(Turn::is_first).expect("one is first"));
-                first.note_passed();
+                first.has_passed = true;
                 let session = first.session;
                 drop(first);
                 waiting.push(turns.join(session, others));

@@ -10,7 +10,7 @@ use storage::{Attributes, Error, Handle, Kind, Named, NewFile, Stat};
 use super::Wanted;
 use crate::base::terms::ea_format::NEED_EA;
 use crate::base::{AccessMask, CreateDisposition, CreateOptions, Result};
-use crate::share::security::Token;
+use crate::share::security::{Creation, Token};
 use crate::share::{Share, extended};
 
 /// The rights that nobody has to a file that is READONLY (MS-FSA 2.1.5.1.2.1).
@@ -24,11 +24,6 @@ pub(super) struct Rights {
     pub(super) granted: AccessMask,
     /// What he could get at most.
     pub(super) maximal: AccessMask,
-}
-
-/// All that somebody may do with a file below these folders, of what its share allows.
-pub(super) fn maximal(share: &Share, token: &Token, handle: &Handle, above: &[Vec<u8>]) -> storage::Result<AccessMask> {
-    share.rights(token, Named::File(handle), above)
 }
 
 /// Checks what is wanted of a file that is there.
@@ -52,7 +47,7 @@ pub(super) fn of_existing(share: &Share, token: &Token, wanted: &Wanted, handle:
 
 /// Grants what is wanted of a file as far as it allows that, and what is needed besides.
 fn within(share: &Share, token: &Token, wanted: &Wanted, (handle, stat): (&Handle, &Stat), needed: AccessMask) -> Result<Rights> {
-    let mut maximal = maximal(share, token, handle, handle.above())?;
+    let mut maximal = share.rights(token, Named::File(handle), handle.above())?;
     if privileged(share, token, wanted) {
         maximal = share.config().allows(token);
     }
@@ -97,17 +92,13 @@ pub(super) fn of_new(share: &Share, token: &Token, wanted: &Wanted, handle: &Han
     }
     // An open can be early and durable only if its client would get these rights a second time.
     let is_needed = wanted.tells_maximal || wanted.durable.is_some() && share.config().answers_early();
-    let maximal = if is_needed { maximal(share, token, handle, handle.above())? } else { granted };
+    let maximal = if is_needed { share.rights(token, Named::File(handle), handle.above())? } else { granted };
     Ok(Rights { granted, maximal })
 }
 
 /// The permissions of a file that is about to be made below these folders, if the user may make it there.
-pub(super) fn permissions_of_new(
-    share: &Share,
-    token: &Token,
-    wanted: &Wanted,
-    (folders, kind): (&[Vec<u8>], Kind),
-) -> storage::Result<NewFile> {
+pub(super) fn permissions_of_new(share: &Share, wanted: &Wanted, creation: Creation<'_>) -> storage::Result<NewFile> {
+    let Creation { token, folders, kind } = creation;
     match kind {
         Kind::File if wanted.path.has_trailing_separator() => return Err(Error::InvalidName),
         Kind::Directory if wanted.attributes.contains(Attributes::TEMPORARY) => return Err(Error::InvalidParameter),
@@ -118,9 +109,9 @@ pub(super) fn permissions_of_new(
     }
     let asked = wanted.security.as_deref().and_then(Descriptor::asked);
     match wanted.posix {
-        Some(posix) if wanted.has_posix_extensions() => share.new_smb_posix_file(token, folders, kind, posix.mode, asked.as_ref()),
-        Some(posix) => share.new_posix_file(token, folders, kind, posix.mode),
-        None => share.new_file(token, folders, kind, asked),
+        Some(posix) if wanted.has_posix_extensions() => share.new_smb_posix_file(creation, posix.mode, asked.as_ref()),
+        Some(posix) => share.new_posix_file(creation, posix.mode),
+        None => share.new_file(creation, asked),
     }
 }
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use storage::{SmbPath, SpecialKind};
 use tenure_boxed::boxed;
 
-use super::Wanted;
-use crate::base::{Cost, CreateDisposition, CreateOptions, FileError, Result};
+use super::{Created, Wanted};
+use crate::base::{AccessMask, Cost, CreateDisposition, CreateOptions, FileError, Result};
 use crate::operations::special::{LastName, LinkFollower};
 use crate::operations::{Caller, Open};
 use crate::share::Share;
@@ -108,4 +108,34 @@ impl Open {
     pub(crate) fn refuse_if_named_by_link(&self) -> Result<()> {
         if self.options.contains(NAMED_BY_LINK) { Err(FileError::AccessDenied.into()) } else { Ok(()) }
     }
+}
+
+pub(super) fn may_mean_link(share: &Share, wanted: &Wanted) -> bool {
+    let only_opens = wanted.disposition == CreateDisposition::Open && wanted.path.stream().is_none();
+    wanted.desired.contains(AccessMask::DELETE)
+        && only_opens
+        && !wanted.has_posix_extensions()
+        && share.volume.is_unix()
+        && share.config().follow_symlinks
+}
+
+/// Opens a symbolic link for a client that wants to delete it, on a share with Unix permissions.
+/// The open is one of the link's target, without DELETE. So nothing that the table does for it can
+/// delete the target.
+pub(super) async fn open_link(caller: &mut Caller<'_>, share: &Arc<Share>, mut wanted: Wanted) -> Result<Created> {
+    let actor = share.actor(&caller.token)?.filter(|_| !share.is_read_only_for(&caller.token)).ok_or(FileError::AccessDenied)?;
+    let (of_share, path) = (Arc::clone(share), wanted.path.clone());
+    let check = move || {
+        of_share.check_new_name(&path)?;
+        of_share
+            .volume
+            .remove_entry(&path, true, false, |above, owner| actor.deletes_in(above, owner) && actor.may_unlink(above, owner))
+    };
+    caller.run(share, Cost::Long, check).await?;
+    let (path, deletes) = (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE));
+    wanted.desired = wanted.desired.difference(AccessMask::DELETE) | AccessMask::READ_ATTRIBUTES;
+    wanted.options.remove(CreateOptions::DELETE_ON_CLOSE);
+    let created = share.open_file(caller, wanted, None).await?;
+    created.open.link.lock().replace((path, deletes));
+    Ok(created)
 }

@@ -5,11 +5,10 @@
 //! | --- | --- |
 //! | [`look`] | an open that only reads or sets attributes |
 //! | [`early`] | the only open of a file in a folder that this node has borrowed |
-//! | [`brief`] | an open that only renames or deletes a file that nobody has open |
+//! | [`look::brief`] | an open that only renames or deletes a file that nobody has open |
 //! | [`ask`] | any other open, through the log |
 
 pub(super) mod ask;
-mod brief;
 pub(super) mod early;
 pub(super) mod look;
 
@@ -85,7 +84,7 @@ pub(super) async fn grant(
     } else if matches!(caller.request.purpose, Some(Purpose::Close | Purpose::Rename))
         // The search for a recycle bin can find the file under a name that a rival has given it.
         && target.handle.path() == path
-        && let Some(created) = Box::pin(brief::open(caller, share, wanted, target)).await?
+        && let Some(created) = Box::pin(look::brief(caller, share, wanted, target)).await?
     {
         return Ok(Decision::Unrecorded(created));
     } else {

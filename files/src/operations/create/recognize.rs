@@ -18,7 +18,7 @@ pub use self::again::Reconnecting;
 use self::repeated::Attempt;
 pub(super) use self::replay::{answer as answer_replay, refuse_second_overwrite};
 use super::{Created, Wanted};
-use crate::base::Result;
+use crate::base::{CreateDisposition, Result};
 use crate::operations::Caller;
 use crate::share::Share;
 use crate::table::Maker;
@@ -38,7 +38,8 @@ pub(super) async fn recognize(
     if let Some(created) = replay::find_and_answer(caller, share, wanted).await? {
         return Ok(Recognized::Answered(created));
     }
-    if caller.request.key.is_some() && wanted.is_recorded_creation() {
+    let may_create_for_nfs = wanted.is_of_nfs() && wanted.disposition == CreateDisposition::OpenIf;
+    if caller.request.key.is_some() && (wanted.disposition == CreateDisposition::Create || may_create_for_nfs) {
         return Ok(Recognized::Unanswered(Box::pin(Attempt::begin(caller, wanted, maker)).await?));
     }
     Ok(Recognized::Unanswered(Attempt::Unkeyed))

@@ -17,6 +17,7 @@ use crate::base::{AccessMask, Cost, CreateDisposition, CreateOptions, Error as S
 use crate::operations::Caller;
 use crate::operations::once::refuse_repeat;
 use crate::share::Share;
+use crate::share::security::Creation;
 use crate::table::Maker;
 
 /// An empty file of this age may have a maker that has not opened it yet. The clocks of the node and the storage can differ by a part of it.
@@ -119,7 +120,8 @@ fn find_now(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Res
             return Ok(Found::Taken(handle.key()));
         }
         // An open that the table grants looks at the file again afterwards. One that can delete needs the number of links now.
-        let is_final = look::may_only_look(wanted) || wanted.desired.intersects(AccessMask::DELETE | AccessMask::MAXIMUM_ALLOWED);
+        let only_looks = look::only_looks(wanted, wanted.desired);
+        let is_final = only_looks || wanted.desired.intersects(AccessMask::DELETE | AccessMask::MAXIMUM_ALLOWED);
         let stat = match if is_final { handle.stat() } else { handle.stat_roughly() } {
             // Another node has deleted it, and the file server has forgotten it.
             Err(Error::NotFound) => return Ok(Found::Target(None)),
@@ -197,7 +199,7 @@ fn make(share: &Share, token: &Token, wanted: &Wanted, maker: &Maker) -> Result<
     let announce = |folder| maker.announce(folder, path);
     let (mut base, mut of_stream) = (None, None);
     let kind = if directory { Kind::Directory } else { Kind::File };
-    let permissions = |folders: &[Vec<u8>]| authorize::permissions_of_new(share, token, wanted, (folders, kind));
+    let permissions = |folders: &[Vec<u8>]| authorize::permissions_of_new(share, wanted, Creation { token, folders, kind });
     let actor = share.actor(token)?;
     let groups = actor.as_ref().map_or(&[][..], |actor| actor.groups());
     let new = NewEntry { kind, attributes: wanted.attributes, case: wanted.case(), maker: None, groups };

@@ -11,16 +11,6 @@ use crate::base::{Cost, CreateAction, CreateOptions, Error, Result};
 use crate::operations::Caller;
 use crate::share::Share;
 
-impl Wanted {
-    /// True if the request changes its new file after the grant, so that it needs a second sync.
-    ///
-    /// A persistent open also clears its file's mark after the grant. That change needs no sync:
-    /// the table answers the open's replays, and the first write syncs the attributes.
-    fn needs_sync_after_grant(&self) -> bool {
-        self.asks_for_space_or_attributes() || self.path.stream_name().is_some()
-    }
-}
-
 impl Share {
     fn syncs_new_entries(&self, wanted: &Wanted) -> bool {
         wanted.is_of_nfs() || wanted.options.contains(CreateOptions::WRITE_THROUGH) || self.config().continuously_available
@@ -60,8 +50,12 @@ impl Share {
         created: Created,
         is_synced: bool,
     ) -> Result<Created> {
+        // A change after the grant needs a second sync. A persistent open also clears its file's mark
+        // then. That needs none: the table answers the open's replays, and the first write syncs the
+        // attributes.
+        let has_changed_since = wanted.asks_for_space_or_attributes() || wanted.path.stream_name().is_some();
         if created.action == CreateAction::Created
-            && (!is_synced || wanted.needs_sync_after_grant())
+            && (!is_synced || has_changed_since)
             && self.syncs_new_entries(wanted)
             && let Err(error) = created.open.run(caller, Cost::Long, Handle::flush_new).await
         {

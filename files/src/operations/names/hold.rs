@@ -2,19 +2,22 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use lease::{Intent, OpenId, Rejection, Settlement};
+use lease::{FileKey, Intent, NameChange, OpenId, Rejection, Settlement, State};
 use storage::{ChangedFolders, Permit};
 use tenure_sdk::StandingIntent;
 
-use super::By;
-use super::rival_deletion::RenamedFile;
+use super::{By, DELETION_POLL};
 use crate::base::{Cost, Error, Result};
 use crate::operations::Caller;
 use crate::operations::once::settlement_of;
 use crate::share::Share;
 use crate::table::Service;
+
+/// A program may keep a delete-on-close open for as long as it runs. So a rename goes ahead after
+/// this time, as it does on Windows.
+const CLOSE_AWAITED: Duration = Duration::from_secs(2);
 
 /// Changes the storage and tells the watchers. It runs on a thread of the share.
 pub(super) type Change = Box<dyn FnOnce(&Share, Permit<'_>) -> storage::Result<ChangedFolders> + Send>;
@@ -117,5 +120,47 @@ impl Share {
             Err(storage::Error::Unavailable) => Err(Error::Unavailable),
             changed => Ok(changed?),
         }
+    }
+}
+
+/// The file of a rename that has to yield to a deletion.
+///
+/// A rename must not overtake another client's deletion of the same file (docs/intents.md). A
+/// delete-on-close open deletes its file even under a new name. So `rm a` and `mv a b` could both
+/// succeed, and leave neither name.
+pub(super) struct RenamedFile {
+    file: FileKey,
+    own_open: Option<OpenId>,
+}
+
+impl RenamedFile {
+    /// Waits until no other client has the file open for its deletion. None if the change does not
+    /// yield to a deletion, or if that open lasts.
+    pub(super) async fn after_rivals(caller: &Caller<'_>, by: By, intent: &Intent) -> Option<RenamedFile> {
+        // Over SMB only Linux and Macs have request keys. Like NFS clients, they rename a name and
+        // not an open file.
+        let acts_on_name = matches!(by, By::Nfs) || caller.request.key.is_some();
+        if !acts_on_name || !matches!(intent.change, NameChange::Rename(_)) {
+            return None;
+        }
+        let own_open = intent.through.map(|(_, open)| open);
+        let begun = Instant::now();
+        while begun.elapsed() < CLOSE_AWAITED {
+            let file = intent.file.clone();
+            let (_, has_rival) = caller.service.near.read(move |state| state.is_open_for_deletion(&file, own_open)).await?;
+            if !has_rival {
+                return Some(RenamedFile { file: intent.file.clone(), own_open });
+            }
+            tokio::time::sleep(DELETION_POLL).await;
+        }
+        None
+    }
+
+    /// Fails if a deletion has begun before the table granted the rename's intent. The rename then
+    /// starts again, and the table refuses it once the file is marked.
+    pub(super) async fn check_is_not_deleted(self, service: &Service) -> Result<()> {
+        let read = move |state: &State| state.deletes(&self.file) || state.is_open_for_deletion(&self.file, self.own_open);
+        let (_, will_be_deleted) = service.near.read(read).await.ok_or(Error::Unavailable)?;
+        if will_be_deleted { Err(Error::Rejected(Rejection::BeingDeleted)) } else { Ok(()) }
     }
 }

@@ -1,4 +1,5 @@
-//! Copies data from one open to another on the server.
+//! Copies data from one open to another on the server, and seeks and allocates for NFS 4.2 (RFC
+//! 7862). Unlike those of SMB, these operations hold for a file that is not marked sparse.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -14,8 +15,11 @@ use crate::base::{AccessMask, Cost, CreateDisposition, Error, Event, FileError, 
 use crate::operations::Caller;
 use crate::operations::create::Wanted;
 
-/// The bytes of a whole file that are copied in one step.
+/// The bytes of a file that are copied in one step.
 const PIECE_BYTES: u32 = 8 << 20;
+/// The bytes that one NFS request copies. The client asks for the rest, so a request does not keep
+/// its slot for long.
+const REQUEST_BYTES_MAX: u64 = 64 << 20;
 
 /// One piece of a copy, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -172,6 +176,44 @@ impl Open {
             self.share.changes.tell(&[Event::written(&self.handle)]);
         }
         Ok(copied)
+    }
+
+    /// The start of the next hole or data from an offset on, and the file's size. None if there is none before the end.
+    #[boxed]
+    pub async fn seek(&self, caller: &mut Caller<'_>, offset: u64, for_hole: bool) -> Result<Option<(u64, u64)>> {
+        self.ask(caller, &Operation::Read { range: None }).await?;
+        Ok(self.run(caller, Cost::Long, move |handle| handle.seek(offset, for_hole)).await?)
+    }
+
+    /// Reserves the space of a range, and extends the file to its end.
+    #[boxed]
+    pub async fn reserve(&self, caller: &mut Caller<'_>, offset: u64, length: u64) -> Result<()> {
+        self.require(AccessMask::WRITE_DATA)?;
+        let (operation, mark) = (Operation::Write { range: Some(ByteRange::new(offset, length)) }, self.handle.sync_mark());
+        self.change(caller, &operation, move |handle| handle.reserve(offset, length)).await?;
+        self.share.changes.tell(&[Event::written(&self.handle)]);
+        self.store_for_nfs(caller, mark).await
+    }
+
+    /// Copies the start of a range of another open, as far as that file reaches. Returns the number of bytes.
+    #[boxed]
+    pub async fn copy_range(&self, caller: &mut Caller<'_>, source: &Open, (from, to): (u64, u64), length: u64) -> Result<u64> {
+        // Another client may have cached writes that make the source longer.
+        source.ask(caller, &Operation::Read { range: None }).await?;
+        let size = source.run(caller, Cost::Short, Handle::stat).await?.size;
+        let length = length.min(size.saturating_sub(from)).min(REQUEST_BYTES_MAX);
+        for done in (0..length).step_by(PIECE_BYTES as usize) {
+            let piece = u32::try_from(length - done).map_or(PIECE_BYTES, |rest| rest.min(PIECE_BYTES));
+            let extent = Extent { from: from + done, to: to.saturating_add(done), length: piece };
+            match self.copy_from(caller, source, &[extent]).await.error {
+                None => {}
+                // The source has been cut off meanwhile. A count of 0 would tell the client that the copy is complete.
+                Some(Error::BeyondSource) if done == 0 => return Err(Error::Unavailable),
+                Some(Error::BeyondSource) => return Ok(done),
+                Some(error) => return Err(error),
+            }
+        }
+        Ok(length)
     }
 }
 

@@ -33,7 +33,7 @@ impl Open {
                 Some(folders) => folders,
                 None => folders.insert(folder.with_above_now()?),
             };
-            let finder = match look_at((&share, &token), (folder, folders), name) {
+            let finder = match look_at(&share, &token, folder, folders, name) {
                 // The file has gone meanwhile, or the node may not open it.
                 Err(storage::Error::NotFound | storage::Error::AccessDenied) => FinderEntry::default(),
                 finder => finder?,
@@ -49,11 +49,7 @@ impl Open {
 }
 
 /// `folders` has the security descriptors of the folder and of those above it.
-fn look_at(
-    (share, token): (&Share, &Token),
-    (folder, folders): (&Handle, &[Vec<u8>]),
-    name: &Name,
-) -> storage::Result<FinderEntry> {
+fn look_at(share: &Share, token: &Token, folder: &Handle, folders: &[Vec<u8>], name: &Name) -> storage::Result<FinderEntry> {
     let (file, linked);
     let (file, above): (&Handle, _) = if let Object::File(found) = folder.entry(name)? {
         file = found;

@@ -79,7 +79,10 @@ impl Open {
         }
         if self.is_foreign {
             let access = ForeignAccess { file: self.key.clone(), parent: Some(self.handle.parent()), operation: operation.clone() };
-            if matches!(operation, Operation::Read { .. }) && caller.service.may_read_unrecorded(&access).await {
+            // A read needs no log entry if the newest table shows no use of its file.
+            let read = access.clone();
+            let is_unused = move |state: &lease::State| state.allows_unrecorded_read(&read);
+            if matches!(operation, Operation::Read { .. }) && caller.service.near.read_newest(is_unused).await == Some(true) {
                 return Ok(asked);
             }
             return caller.ask_with_backoff(|service| service.table.begin_foreign_access(&access)).await.map(|()| asked);

@@ -36,8 +36,9 @@ impl Open {
 
     #[boxed]
     async fn await_turn(&self, caller: &mut Caller<'_>, bytes: u64, is_write: bool) -> Result<()> {
-        let (limiter, cancel, mut slow_at) =
-            (self.share.limiter(), caller.request.cancellation.clone(), Some(Instant::now() + Share::SLOW_AFTER));
+        let limiter = &self.share.registration.limiter;
+        let cancel = caller.request.cancellation.clone();
+        let mut slow_at = Some(Instant::now() + Share::SLOW_AFTER);
         let mut passing = std::pin::pin!(limiter.pass(|| self.share.config(), caller.session, bytes));
         // A client writes its cache back before it answers a break. A delay would cost it the lease.
         while !(is_write && caller.waiter.is_breaking(self)) {
@@ -58,7 +59,7 @@ impl Open {
     /// Gives back the bytes that a read has asked for and has not got.
     pub(crate) fn refund_rate(&self, bytes: usize) {
         if bytes > 0 && is_limited(&self.share) {
-            self.share.limiter().refund(bytes as u64);
+            self.share.registration.limiter.refund(bytes as u64);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use identity::Token;
 use lease::{FileKey, Rejection};
 use storage::Error::{AccessDenied, Exists, InvalidParameter, IsDirectory, NotEmpty, PathNotFound};
-use storage::{Attributes, Case, Found, Handle, Kind, Link, Name, Relocation, SmbPath};
+use storage::{Attributes, Case, Found, Handle, Kind, Link, Lookup, Name, Relocation, SmbPath};
 use tenure_boxed::boxed;
 
 use super::Open;
@@ -214,7 +214,7 @@ impl Open {
                     share.check_move(&token, handle)?;
                 }
             }
-            may_put(&share, &token, handle, (&to, &looked), replace)?;
+            may_put(&share, &token, handle, &to, &looked, replace)?;
             handle.check_move(&to)?;
             Ok((from, looked))
         });
@@ -258,13 +258,7 @@ impl Share {
 
 /// Checks whether the client may put the file there: access lists have to allow it, and a folder that gives way has to be empty. If it is not, the
 /// client is told so, as by Samba: after "access denied" people would look for an access list.
-fn may_put(
-    share: &Share,
-    token: &Token,
-    file: &Handle,
-    (path, looked): (&SmbPath, &storage::Lookup),
-    replace: bool,
-) -> storage::Result<()> {
+fn may_put(share: &Share, token: &Token, file: &Handle, path: &SmbPath, looked: &Lookup, replace: bool) -> storage::Result<()> {
     if !share.may_add(token, &looked.folders, file.kind())? {
         return Err(AccessDenied);
     }

@@ -1,14 +1,17 @@
-//! Reads and sets the security descriptor of an open file (MS-FSA 2.1.5.14, 2.1.5.17).
+//! Reads and sets the security descriptor of an open file (MS-FSA 2.1.5.14, 2.1.5.17), and checks
+//! the open again after a change of the catalog.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
+use identity::Token;
 use lease::{Aspect, Operation};
 use policy::{Descriptor, OwnerChange};
 use storage::{Extra, Handle};
 use tenure_boxed::boxed;
 
 use super::Open;
-use crate::base::{AccessMask, CompletionFilter, Cost, Error, Event, Result, SecurityInformation};
+use crate::base::{AccessMask, CompletionFilter, Cost, CreateOptions, Error, Event, Result, SecurityInformation};
 use crate::operations::Caller;
 
 /// The parts that WRITE_OWNER allows to set.
@@ -211,5 +214,22 @@ impl Open {
         }
         let kept = self.run(caller, Cost::Short, |handle| handle.extra(Extra::SecurityDescriptor)).await?;
         if Descriptor::kept(&kept).is_owned_by(owner) { Ok(Some(owner.to_vec())) } else { Err(Error::InvalidOwner) }
+    }
+
+    /// True if this user would no longer get the open's rights. A user who may only read the share
+    /// keeps an open for writing, unless that has taken a lock.
+    #[boxed]
+    pub async fn has_lost_rights(&self, token: Arc<Token>) -> bool {
+        let has_locked = self.has_locked.load(Ordering::Relaxed);
+        if has_locked && self.access.contains(AccessMask::WRITE_DATA) && self.share.config().is_read_only_for(&token) {
+            return true;
+        }
+        let is_for_backup = self.options.contains(CreateOptions::OPEN_FOR_BACKUP_INTENT);
+        if is_for_backup && token.is_administrator() && !self.share.volume.is_unix() {
+            return false;
+        }
+        let inode = self.inode();
+        let user = Arc::clone(&token);
+        self.share.denies_now(&token, &self.handle.path(), self.access, move || inode.allowed(&user)).await
     }
 }

@@ -38,7 +38,7 @@ impl Inode {
     }
 
     /// Makes later calls read the file's metadata again. See
-    /// [`Waiter::may_reuse_lookups`](crate::Waiter::may_reuse_lookups).
+    /// [`Needs::reuses_lookups`](crate::Needs::reuses_lookups).
     pub fn forget_lookup(&mut self) {
         self.lookup_metadata = None;
     }

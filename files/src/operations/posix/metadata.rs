@@ -98,8 +98,7 @@ impl Inode {
         self.check_writable(&caller.token)?;
         self.handle().map_err(|_| Error::NotPrivileged)?;
         let open = self.without_open(caller, AccessMask::WRITE_EA).await?;
-        let set =
-            move |handle: &Handle| extended::set_exactly(handle, (name, value), must_exist).and_then(|()| handle.set_archive());
+        let set = move |handle: &Handle| extended::set_exactly(handle, name, value, must_exist).and_then(|()| handle.set_archive());
         open.modify(caller, CompletionFilter::EA, set).await
     }
 }

@@ -146,7 +146,8 @@ impl Inode {
         }
     }
 
-    /// Moves the entry that has a name in this folder, whichever it is, to a name in a folder. See [`rename`](Inode::rename).
+    /// Moves the entry that has a name in this folder, whichever it is, to a name in a folder, in
+    /// place of the entry that has that. False if that is this very file, so that nothing changes.
     #[boxed]
     pub async fn rename_name(&self, caller: &mut Caller<'_>, old: &Name, (folder, new): (&Inode, &Name)) -> Result<bool> {
         let (mut from, mut to, mut retry) = (self.clone(), folder.clone(), Retry::new());
@@ -160,13 +161,6 @@ impl Inode {
             }
             (from, to) = (from.again(caller).await?, to.again(caller).await?);
         }
-    }
-
-    /// Moves this entry to a name in a folder, in place of the entry that has it. False if that is this very file, so that nothing changes.
-    #[boxed]
-    pub async fn rename(&self, caller: &mut Caller<'_>, folder: &Inode, name: Name) -> Result<bool> {
-        let replaced = folder.look_for(caller, &name).await?;
-        self.rename_over(caller, (folder, name), replaced).await
     }
 
     async fn rename_over(&self, caller: &mut Caller<'_>, (folder, name): (&Inode, Name), replaced: Option<Inode>) -> Result<bool> {

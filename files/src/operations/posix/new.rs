@@ -35,16 +35,13 @@ impl Inode {
     pub(super) async fn open_entry(&self, caller: &mut Caller<'_>, name: &Name, wanted: Wanted) -> Result<Created> {
         let (mut folder, mut retry) = (self.clone(), Retry::new());
         loop {
-            let (wanted, maker) = (Wanted { path: folder.path_in_share().join(name), ..wanted.clone() }, self.maker(caller));
+            let wanted = Wanted { path: folder.path_in_share().join(name), ..wanted.clone() };
+            let maker = Maker::new(&caller.service, self.share.volume.id(), caller.request.departure.as_ref(), Some(self.id()));
             match Box::pin(self.share.open_with(caller, wanted, Some(Arc::clone(&maker)))).await {
                 Err(error) if maker.has_failed_on_stale_path(error) => folder = folder.follow_move(caller, &mut retry).await?,
                 opened => return opened,
             }
         }
-    }
-
-    fn maker(&self, caller: &Caller<'_>) -> Arc<Maker> {
-        Maker::new(&caller.service, self.share.volume.id(), caller.request.departure.as_ref(), Some(self.id()))
     }
 
     /// Finds this folder again after a request has failed on a stale path. After several failures

@@ -13,7 +13,6 @@ use tenure_boxed::boxed;
 use super::{FileType, Inode, OpenRequest};
 use crate::base::{AccessMask, Cost, Error, FileError, Result, ShareAccess};
 use crate::operations::{Caller, Open};
-use crate::table::Service;
 
 /// A node closes a transient open that no request has used for so long.
 pub const TRANSIENT_OPEN_IDLE: Duration = Duration::from_millis(500);
@@ -121,13 +120,5 @@ impl Caller<'_> {
             }
         }
         false
-    }
-}
-
-impl Service {
-    /// True if a read needs no log entry, because the newest table shows no use of its file.
-    pub(crate) async fn may_read_unrecorded(&self, read: &ForeignAccess) -> bool {
-        let read = read.clone();
-        self.near.read_newest(move |state| state.allows_unrecorded_read(&read)).await == Some(true)
     }
 }

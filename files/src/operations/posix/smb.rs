@@ -13,6 +13,7 @@ use crate::operations::open::NewName;
 use crate::operations::special::SpecialFile;
 use crate::operations::{Caller, Open};
 use crate::share::Share;
+use crate::share::security::Creation;
 
 impl Open {
     /// The open file, folder or special file.
@@ -46,7 +47,8 @@ impl Share {
         let above = folder.check_adding(token, name, Kind::File)?;
         let owners = self.new_special_owners(token, &above)?;
         // Linux sends no mode with a special file, so the share's masks or the folder's ACL decide.
-        let usual = if self.volume.is_unix() { self.new_file(token, &above, Kind::File, None)?.rights.mode } else { Some(0o666) };
+        let creation = Creation { token, folders: &above, kind: Kind::File };
+        let usual = if self.volume.is_unix() { self.new_file(creation, None)?.rights.mode } else { Some(0o666) };
         let mode = usual.map(|mode| mode & 0o666);
         Ok((folder, NewSpecial { kind: file.kind, target: file.target, owners, mode }))
     }

@@ -2,7 +2,6 @@
 //! the folder as it was in each snapshot. The table never hears of these files, since none changes.
 
 mod id;
-mod search;
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -14,6 +13,7 @@ use storage::{NamedSnapshot, Object, Window};
 use tenure_boxed::boxed;
 
 pub use self::id::VersionId;
+use self::id::name_hash;
 use super::{FileType, Inode, InodeAttributes};
 use crate::base::version_paths::VersionPath;
 use crate::base::{AccessMask, Cost, FileError, Name, Result, SmbPath};
@@ -23,6 +23,11 @@ use crate::share::Share;
 use crate::table::Service;
 
 const LIST_NAME: &str = ".snapshot";
+/// The folders that one search reads. A user can make many names with the same hint.
+const FOLDERS_MAX: usize = 1024;
+/// A search also remembers so many of the next files in the order of a listing. After a failover,
+/// `cp -a` would otherwise have the node read the whole folder for each file.
+const NEIGHBOURS_MAX: usize = 1024;
 
 /// The `.snapshot` of one folder.
 #[derive(Debug)]
@@ -139,15 +144,60 @@ impl SnapshotList {
         let (parent, file) = (path.parent(), self.open(path)?);
         file.share.check_passing(token, &file.path())?;
         let may_open = matches!(file.entry, Entry::File(_)) && !file.allowed(token)?.is_empty();
-        if may_open || self.open_or_list(parent)?.allowed(token)?.contains(AccessMask::READ_DATA) {
-            Ok(file)
-        } else {
-            Err(FileError::AccessDenied)
+        if may_open {
+            return Ok(file);
         }
+        let folder = parent.map_or_else(|| Ok(self.inode()), |parent| self.open(parent))?;
+        if folder.allowed(token)?.contains(AccessMask::READ_DATA) { Ok(file) } else { Err(FileError::AccessDenied) }
     }
 
-    fn open_or_list(self: &Arc<Self>, path: Option<VersionPath>) -> storage::Result<Inode> {
-        path.map_or_else(|| Ok(self.inode()), |path| self.open(path))
+    /// Opens a folder in which a user may look names up. The call blocks.
+    fn enter(self: &Arc<Self>, token: &Token, path: &VersionPath) -> storage::Result<Inode> {
+        let folder = self.open(path.clone())?;
+        if folder.file_type() != FileType::Folder {
+            return Err(FileError::NotFound);
+        }
+        // The check covers the folders on the way to a name, so any name serves.
+        self.folder.share.check_passing(token, &self.live_path(path).join(&self.name))?;
+        folder.share.check_passing(token, &folder.path().join(&self.name)).map(|()| folder)
+    }
+
+    /// Reads the folders that the hints of an id lead to. The call blocks.
+    ///
+    /// A client can make an id up, so the result must not tell which names a closed folder has.
+    fn search(self: &Arc<Self>, token: &Token, id: &VersionId) -> storage::Result<VersionPath> {
+        let is_meant = |snapshot: &NamedSnapshot| snapshot.key() == id.snapshot;
+        let top = VersionPath::top_of(self.snapshots()?.into_values().find(is_meant))?;
+        if id.depth() == 0 {
+            return Ok(top);
+        }
+        let (mut folders, mut failure) = (vec![top], FileError::NotFound);
+        for _ in 0..FOLDERS_MAX {
+            let Some(path) = folders.pop() else { break };
+            let level = path.below.names().len();
+            let folder = match self.enter(token, &path) {
+                Err(FileError::NotFound | FileError::PathNotFound) => continue,
+                Err(FileError::AccessDenied) => {
+                    failure = FileError::AccessDenied;
+                    continue;
+                }
+                folder => folder?,
+            };
+            let hint = id.hint(level);
+            let window =
+                folder.handle()?.window(|name| Some((name_hash(name), name.clone())).filter(|(hash, _)| hash[..] >= *hint))?;
+            let fitting = window.entries.iter().take_while(|(hash, _)| hash.starts_with(hint));
+            let mut fitting = fitting.map(|(_, name)| path.join(name));
+            if level + 1 < id.depth() {
+                folders.extend(fitting.take(FOLDERS_MAX - folders.len()));
+            } else if let Some(found) = fitting.find(|path| self.id_of(path).as_ref() == Ok(id)) {
+                for (_, name) in window.entries.iter().take(NEIGHBOURS_MAX) {
+                    self.remember(path.join(name))?;
+                }
+                return Ok(found);
+            }
+        }
+        Err(failure)
     }
 }
 

@@ -8,8 +8,8 @@ use storage::{Caches, Changed, Defect, DropOnThreads, Probe, ProbeTurns, TURNS};
 
 use super::Supervisor;
 use crate::serving::folder::Folder;
-use crate::serving::ids;
 use crate::serving::members::Member;
+use crate::serving::overlaps;
 use crate::serving::verdict::Relation;
 
 /// A cache may run out by itself during a probe that takes longer, so such a probe does not count.
@@ -150,7 +150,7 @@ impl Supervisor<'_> {
                 let answer = self.others.probe_share(&member.address, request).await;
                 self.remove(probe).await;
                 if answer.is_ok_and(|answer| answer.found) {
-                    return Ok(Some(ids::folder_is_taken(&member.name, theirs)));
+                    return Ok(Some(overlaps::folder_is_taken(&member.name, theirs)));
                 }
             }
         }

@@ -43,35 +43,3 @@ fn small_letters(name: &[u8]) -> Vec<u8> {
         |letters: &[u8]| (0..).zip(letters).fold(0, |byte, (bit, letter)| byte | u8::from(letter.is_ascii_lowercase()) << bit);
     if name.iter().any(u8::is_ascii_lowercase) { name.chunks(BITS).map(byte).collect() } else { Vec::new() }
 }
-
-#[cfg(test)]
-mod tests {
-    use hex_literal::hex;
-
-    use super::*;
-
-    fn attribute(name: &str, value: &str) -> FullEa {
-        FullEa { flags: 0, name: name.into(), value: value.into() }
-    }
-
-    /// The form in which older versions read and write it must stay what it is.
-    #[test]
-    fn older_nodes_see_names_in_capitals() {
-        let attributes = [attribute("user.Colour", "red"), attribute("B", "2")];
-        let bytes = encode(&attributes).expect("short");
-        let first = hex!("1c000000 00 0b 0300 555345522e434f4c4f5552 00 726564 cf07 000000");
-        assert_eq!(bytes, [&first[..], &hex!("00000000 00 01 0100 42 00 32")].concat());
-        assert_eq!(decode(&bytes), attributes);
-        let seen = crate::base::terms::ea_format::decode_attributes(&bytes);
-        assert_eq!(seen, Ok(vec![attribute("USER.COLOUR", "red"), attribute("B", "2")]));
-    }
-
-    #[test]
-    fn what_had_room_before_has_room_now() {
-        let full = attribute("colour", &"x".repeat(EA_BYTES_MAX - 15));
-        let kept = encode(std::slice::from_ref(&full)).expect("it fits without its case");
-        assert_eq!(decode(&kept), [FullEa { name: b"COLOUR".to_vec(), ..full.clone() }]);
-        let longer = FullEa { value: [full.value, vec![0]].concat(), ..full };
-        assert_eq!(encode(&[longer]), None);
-    }
-}

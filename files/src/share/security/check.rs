@@ -1,14 +1,18 @@
-//! The access checks of a share, by the permissions that count on it. Each blocks.
+//! The access checks of a share, by the permissions that count on it. Each that is not `async`
+//! blocks.
+
+use std::sync::Arc;
 
 use identity::Token;
-use lease::FileId;
+use lease::{FileId, FileKey};
 use policy::model::bits::CONTROL;
 use policy::{Descriptor, file};
 use storage::Error::AccessDenied;
 use storage::{Extra, Handle, Kind, Named, SmbPath, UnixRights};
+use tenure_boxed::boxed;
 
 use super::of_handle;
-use crate::base::AccessMask;
+use crate::base::{AccessMask, Cost};
 use crate::share::Share;
 
 /// The rights without which `hide_unreadable` hides a file.
@@ -139,7 +143,7 @@ impl Share {
             Some(actor) => actor.passes(&above) && actor.may_link(&unix_rights(handle)?),
             None if self.is_trusted_root(token) => true,
             None if !file::traverses(token, self.on_the_way(&above)) => false,
-            None => of_handle::may_link(&self.config(), token, (handle, opened), handle.parent() != folder)?,
+            None => of_handle::may_link(&self.config(), token, handle, opened, handle.parent() != folder)?,
         })
     }
 
@@ -169,6 +173,54 @@ impl Share {
             Err(storage::Error::NotFound | storage::Error::PathNotFound | AccessDenied) => Ok(false),
             shows => shows,
         }
+    }
+
+    /// True if a user would no longer get the rights that an open `holds`. `rights` computes the
+    /// present ones, and blocks.
+    pub(crate) async fn denies_now(
+        &self,
+        token: &Token,
+        path: &SmbPath,
+        holds: AccessMask,
+        rights: impl FnOnce() -> storage::Result<AccessMask> + Send + 'static,
+    ) -> bool {
+        if !self.reaches(path) {
+            return true;
+        }
+        // Each request is checked against the share's lists, so an open may hold more than those
+        // allow.
+        let needed = holds.difference(AccessMask::SYNCHRONIZE) & self.config().allows(token);
+        match self.run(Cost::Long, rights).await {
+            // A user who may change the permissions could get any right back.
+            Ok(rights) => !rights.contains(needed) && !rights.contains(AccessMask::WRITE_DAC),
+            Err(AccessDenied) => true,
+            // The open of a deleted file stays, because it blocks nobody.
+            Err(storage::Error::NotFound | storage::Error::PathNotFound) => false,
+            Err(error) => {
+                tracing::warn!(%path, %error, "cannot check an open after its user's rights have changed, so it stays");
+                false
+            }
+        }
+    }
+
+    /// Like [`Open::has_lost_rights`], for an open that waits in the table for its client. `path`
+    /// is the file's in the volume, and `access` the mask that was granted.
+    #[boxed]
+    pub async fn has_kept_open_lost_rights(self: &Arc<Self>, token: Token, file: FileKey, path: &str, access: u32) -> bool {
+        // Only a session knows the ids that the host gives a user.
+        let lacks_ids = self.volume.is_unix() && self.config().unix.acting(&token, &[]).uid().is_none();
+        if lacks_ids {
+            return false;
+        }
+        let Ok(path) = SmbPath::parse(path) else { return false };
+        let share = Arc::clone(self);
+        let user = token.clone();
+        let known = path.clone();
+        let rights = move || {
+            let handle = share.volume.open_known(&known, &file)?;
+            share.rights(&user, Named::File(&handle), &handle.above_now()?)
+        };
+        self.denies_now(&token, &path, AccessMask::from_bits_retain(access), rights).await
     }
 }
 

@@ -3,8 +3,6 @@
 //! Each verdict comes from the checks that a client's open passes. This module only names the key,
 //! the mode or the ACL entry behind the verdict.
 
-mod host;
-mod keys;
 mod permissions;
 
 use std::net::IpAddr;
@@ -13,6 +11,7 @@ use std::sync::Arc;
 use identity::domain::{Query, look_up};
 use identity::{Accounts, Sid, Token};
 use lease::{FileId, FileKey};
+use policy::ShareSpec;
 use rpc::proto::v1 as pb;
 use storage::{Attributes, Error, Handle, Kind, Named, SmbPath};
 use tenure_boxed::boxed;
@@ -168,7 +167,7 @@ impl Share {
 
     async fn judge(self: Arc<Self>, client: Connecting<'_>, address: Option<IpAddr>, path: &str) -> storage::Result<Judged> {
         let config = self.config();
-        if let Some(reason) = keys::connect_refusal(&config, client.token, address) {
+        if let Some(reason) = connect_refusal(&config, client.token, address) {
             return Ok(Judged::refusing_all(reason));
         }
         let share = match Arc::clone(&self).connect(None, client).await {
@@ -233,7 +232,7 @@ impl Share {
 
     fn judge_action(&self, token: &Token, handle: &Handle, action: Action) -> storage::Result<Verdict> {
         if action != Action::Read {
-            if let Some(reason) = keys::write_refusal(&self.config(), token) {
+            if let Some(reason) = write_refusal(&self.config(), token) {
                 return Ok(Err(reason));
             }
             if self.volume.is_read_only() {
@@ -287,4 +286,42 @@ fn open_failure_text(error: Error) -> storage::Result<&'static str> {
     } else {
         Err(error)
     }
+}
+
+/// The reason for a list that takes a right from the user. None if the list lacks the user.
+fn by_listing(key: &str, list: &[Sid], token: &Token) -> Option<Reason> {
+    let entry = list.iter().find(|sid| token.is(sid.as_bytes()))?;
+    Some(Reason::new("key", format!("The share's key {key} has")).naming([entry.clone()]))
+}
+
+/// None if the share lets the user connect with SMB.
+fn connect_refusal(share: &ShareSpec, token: &Token, address: Option<IpAddr>) -> Option<Reason> {
+    if let Some(address) = address.filter(|address| !share.admits_host(Some(*address))) {
+        return Some(Reason::new("key", format!("The share's key hosts has no network with {address}")));
+    }
+    if share.admits(token) {
+        return None;
+    }
+    if !share.smb {
+        return Some(Reason::new("key", "The share has smb=false, so only NFS clients can use it"));
+    }
+    if token.is_barred() {
+        return Some(Reason::new("account", "The user has the uid of a disabled account"));
+    }
+    let admitted = || share.allow.iter().flatten().chain(&share.read).cloned();
+    let left_out = || Reason::new("key", "The share's keys allow and read admit only").naming(admitted());
+    Some(by_listing("deny", &share.deny, token).unwrap_or_else(left_out))
+}
+
+/// None if the share's keys let a connected user change files.
+fn write_refusal(share: &ShareSpec, token: &Token) -> Option<Reason> {
+    if !share.is_read_only_for(token) {
+        return None;
+    }
+    if share.read_only {
+        return Some(Reason::new("key", "The share has read_only=true"));
+    }
+    let left_out = || Reason::new("key", "The share's key write has only").naming(share.write.iter().flatten().cloned());
+    let listed = by_listing("read", &share.read, token).or_else(|| by_listing("deny_write", &share.deny_write, token));
+    Some(listed.unwrap_or_else(left_out))
 }

@@ -19,16 +19,18 @@ const FRESH_FOR: Duration = Duration::from_secs(60);
 const CACHED_MAX: usize = 200_000;
 /// A name service that hangs keeps these threads, and no share's.
 static THREADS: LazyLock<Threads> = LazyLock::new(|| Threads::new(8));
-static IDS: Cache<Sid, Vec<UnixId>> = Cache(Mutex::new(BTreeMap::new()));
-static SIDS: Cache<UnixId, Option<Sid>> = Cache(Mutex::new(BTreeMap::new()));
+/// The ids that the host has last given a SID.
+pub(super) static IDS: Cache<Sid, Vec<UnixId>> = Cache(Mutex::new(BTreeMap::new()));
+/// The SID that the host has last given an id.
+pub(super) static SIDS: Cache<UnixId, Option<Sid>> = Cache(Mutex::new(BTreeMap::new()));
 /// The other direction of `SIDS`. It tells which id to ask about again when a client is shown a SID.
-static SHOWN: Cache<Sid, Option<UnixId>> = Cache(Mutex::new(BTreeMap::new()));
+pub(super) static SHOWN: Cache<Sid, Option<UnixId>> = Cache(Mutex::new(BTreeMap::new()));
 
 /// The host's last answers. An old one still counts while the host fails.
-struct Cache<K, V>(Mutex<BTreeMap<K, (V, Instant)>>);
+pub(super) struct Cache<K, V>(Mutex<BTreeMap<K, (V, Instant)>>);
 
 impl<K: Ord + Clone, V: Clone + Default> Cache<K, V> {
-    fn get(&self, key: &K) -> V {
+    pub(super) fn get(&self, key: &K) -> V {
         self.0.lock().get(key).map(|(value, _)| value.clone()).unwrap_or_default()
     }
 
@@ -52,21 +54,6 @@ pub(super) async fn ask_host<T: Send + 'static>(ask: impl FnOnce() -> Result<T, 
     answer
         .and_then(|answer| answer.map_err(|error| error.to_string()))
         .map_err(|why| format!("the host's name service has failed: {why}"))
-}
-
-/// The ids that the host has last given a SID.
-pub(super) fn ids(sid: &Sid) -> Vec<UnixId> {
-    IDS.get(sid)
-}
-
-/// The SID that the host has last given an id.
-pub(super) fn sid(id: UnixId) -> Option<Sid> {
-    SIDS.get(&id)
-}
-
-/// The id for which [`sid`] has last given this SID.
-pub(super) fn id_shown_as(sid: &Sid) -> Option<UnixId> {
-    SHOWN.get(sid)
 }
 
 fn note_sid(id: UnixId, sid: Option<Sid>) {
@@ -170,12 +157,12 @@ pub(super) async fn of_member(domain: &Domain, token: &Token, name: &str) -> Res
     let (user, groups, name) = (token.user(), token.domain_groups(), name.to_owned());
     let learnt = learn_ids(domain, groups.iter().chain([user]).cloned()).await;
     let account = ask_host(move || unix::user_on_host(&name)).await?;
-    let uid = account.map(|(uid, _)| UnixId::User(uid)).or_else(|| ids(user).into_iter().find(|id| id.is_user()));
+    let uid = account.map(|(uid, _)| UnixId::User(uid)).or_else(|| IDS.get(user).into_iter().find(|id| id.is_user()));
     let Some(uid) = uid else { return learnt.map(|()| None) };
     if let Err(why) = learnt {
         tracing::warn!(%user, why, "a user connects with the gids that the node knows from before, and may lack some");
     }
-    let gid = |sid: &Sid| Some((sid.clone(), ids(sid).into_iter().find(|id| !id.is_user())?));
+    let gid = |sid: &Sid| Some((sid.clone(), IDS.get(sid).into_iter().find(|id| !id.is_user())?));
     // sssd can give each user a group of its own in place of the primary one.
     let own = || (user.clone(), UnixId::Group(account.map_or(unix::NOBODY, |(_, gid)| gid)));
     let primary = groups.first().and_then(gid).unwrap_or_else(own);

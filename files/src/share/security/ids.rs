@@ -88,7 +88,7 @@ impl Ids {
     pub(crate) fn known(&self, sids: impl IntoIterator<Item = Sid>) -> Mapped {
         let asks_host = self.asks_host();
         let ids = |sid: &Sid| {
-            Some(self.ids_in_catalog(sid)).filter(|ids| !asks_host || !ids.is_empty()).unwrap_or_else(|| host::ids(sid))
+            Some(self.ids_in_catalog(sid)).filter(|ids| !asks_host || !ids.is_empty()).unwrap_or_else(|| host::IDS.get(sid))
         };
         sids.into_iter().map(|sid| (ids(&sid), sid)).map(|(ids, sid)| (sid, ids)).collect()
     }
@@ -129,7 +129,7 @@ impl Ids {
 
     /// The SID of the account that has this id, or else the id's own.
     pub(crate) fn sid(&self, id: UnixId) -> Sid {
-        self.sid_in_catalog(id).or_else(|| host::sid(id).filter(|_| self.asks_host())).unwrap_or_else(|| id.sid())
+        self.sid_in_catalog(id).or_else(|| host::SIDS.get(&id).filter(|_| self.asks_host())).unwrap_or_else(|| id.sid())
     }
 
     /// The SID of the account with a name such as `alice`, `alice@example.com` or `EXAMPLE\alice`.
@@ -140,7 +140,7 @@ impl Ids {
     /// Asks the host which accounts of the domain have the ids among these SIDs. True if [`Ids::sid`] now gives another SID for one.
     pub(crate) async fn learn_sids(&self, sids: impl Iterator<Item = Sid>) -> bool {
         let Some(domain) = self.accounts().domain().filter(|_| self.asks_host()) else { return false };
-        let with_id = |sid: Sid| Some((UnixId::of(sid.as_bytes()).or_else(|| host::id_shown_as(&sid))?, sid));
+        let with_id = |sid: Sid| Some((UnixId::of(sid.as_bytes()).or_else(|| host::SHOWN.get(&sid))?, sid));
         let (ids, shown): (Vec<UnixId>, Vec<Sid>) = sids.filter_map(with_id).unzip();
         let learnt = tokio::time::timeout(SIDS_WITHIN, host::learn_sids(&domain, &ids)).await;
         if let Err(why) = learnt.unwrap_or_else(|_| Err("no answer in time".to_owned())) {

@@ -1,4 +1,4 @@
-//! The permissions of a new file. `folders` has those of the folders above it, from the root on.
+//! The permissions of a new file.
 
 use identity::Token;
 use identity::unix::UnixId;
@@ -25,33 +25,32 @@ fn windows_new(new: &Descriptor, folders: &[Vec<u8>], kind: Kind) -> NewFile {
     NewFile { relies_on_rights: !file::is_inherited(new, folders, kind), ..NewFile::with_descriptor(kind, new.to_keep()) }
 }
 
+/// A file that a user is about to make.
+#[derive(Clone, Copy)]
+pub(crate) struct Creation<'a> {
+    pub(crate) token: &'a Token,
+    /// The permissions of the folders above it, from the root on.
+    pub(crate) folders: &'a [Vec<u8>],
+    pub(crate) kind: Kind,
+}
+
 impl Share {
     /// The permissions of a file that an SMB client makes.
-    pub(crate) fn new_file(
-        &self,
-        token: &Token,
-        folders: &[Vec<u8>],
-        kind: Kind,
-        asked: Option<Descriptor>,
-    ) -> storage::Result<NewFile> {
+    pub(crate) fn new_file(&self, creation: Creation<'_>, asked: Option<Descriptor>) -> storage::Result<NewFile> {
+        let Creation { token, folders, kind } = creation;
         if let Some(meant) = asked.as_ref().and_then(Descriptor::creation_by_numbers) {
-            return self.new_file_by_numbers(token, folders, kind, meant);
+            return self.new_file_by_numbers(creation, meant);
         }
         match self.actor(token)? {
             Some(actor) => self.unix_new(&actor, &last_of(folders)?, kind, asked, OwnerChange::default()),
-            None => self.new_windows_file(token, folders, kind, asked),
+            None => self.new_windows_file(creation, asked),
         }
     }
 
     /// A file that would be open to all gets the group and the mode of a folder that has a mode.
     /// Any user could otherwise take the file over, and get around that mode and its sticky bit.
-    fn new_windows_file(
-        &self,
-        token: &Token,
-        folders: &[Vec<u8>],
-        kind: Kind,
-        asked: Option<Descriptor>,
-    ) -> storage::Result<NewFile> {
+    fn new_windows_file(&self, creation: Creation<'_>, asked: Option<Descriptor>) -> storage::Result<NewFile> {
+        let Creation { token, folders, kind } = creation;
         let is_open = || file::passed_on(folders, kind).is_none_or(|acl| acl.binding_part_of(0o777) != 0);
         let has_no_acl = asked.as_ref().is_none_or(|asked| !asked.has_list());
         let Some(folder) = folders.last().filter(|folder| has_no_acl && stores_unix_rules(folder) && is_open()) else {
@@ -68,13 +67,8 @@ impl Share {
     }
 
     /// The permissions of a file that an NFS client makes.
-    pub(crate) fn new_posix_file(
-        &self,
-        token: &Token,
-        folders: &[Vec<u8>],
-        kind: Kind,
-        mode: Option<u32>,
-    ) -> storage::Result<NewFile> {
+    pub(crate) fn new_posix_file(&self, creation: Creation<'_>, mode: Option<u32>) -> storage::Result<NewFile> {
+        let Creation { token, folders, kind } = creation;
         if let Some(actor) = self.actor(token)? {
             let mode = mode.map(|mode| self.without_lent_ids(token, mode, kind));
             return self.unix_new(&actor, &last_of(folders)?, kind, None, OwnerChange { mode, ..OwnerChange::default() });
@@ -90,7 +84,8 @@ impl Share {
 
     /// The permissions of a file that is made on a mount with `modefromsid` or `idsfromsid`. An id
     /// counts only if the user could also give it to the file afterwards.
-    fn new_file_by_numbers(&self, token: &Token, folders: &[Vec<u8>], kind: Kind, meant: OwnerChange) -> storage::Result<NewFile> {
+    fn new_file_by_numbers(&self, creation: Creation<'_>, meant: OwnerChange) -> storage::Result<NewFile> {
+        let Creation { token, folders, kind } = creation;
         let sid = |id: Option<UnixId>| id.map(|id| id.sid().as_bytes().to_vec());
         if let Some(actor) = self.actor(token)? {
             // Many SMB users may act under one uid, or as root, so none of them makes a setuid
@@ -215,5 +210,37 @@ impl Share {
             rights.descriptor = list.to_keep();
         }
         Ok(NewFile { mode, rights, relies_on_rights })
+    }
+
+    /// True if the user acts under a uid or a gid that is not the user's own.
+    pub(crate) fn lends_ids_to(&self, token: &Token) -> bool {
+        let rules = &self.config().unix;
+        rules.force_user.is_some() || rules.force_group.is_some() || rules.guest_only || token.is_anonymous()
+    }
+
+    /// The mode without the bits that would let a program keep such ids on the host.
+    pub(crate) fn without_lent_ids(&self, token: &Token, mode: u32, kind: Kind) -> u32 {
+        if kind == Kind::File && self.lends_ids_to(token) { mode & !(SETUID | SETGID) } else { mode }
+    }
+
+    /// The permissions of a file that a client makes with the POSIX extensions. With `idsfromsid`
+    /// Linux has also `asked` for owners.
+    pub(crate) fn new_smb_posix_file(
+        &self,
+        creation: Creation<'_>,
+        mode: Option<u32>,
+        asked: Option<&Descriptor>,
+    ) -> storage::Result<NewFile> {
+        let Creation { token, folders, kind } = creation;
+        let Some(actor) = self.actor(token)? else { return self.new_posix_file(creation, mode) };
+        let mode = mode.map(|mode| self.without_lent_ids(token, mode, kind));
+        let owners = asked.and_then(Descriptor::creation_by_numbers).filter(|_| !self.lends_ids_to(token)).unwrap_or_default();
+        self.unix_new(&actor, &last_of(folders)?, kind, None, OwnerChange { mode, ..owners })
+    }
+
+    /// The uid that a POSIX client sees for a special file. With Windows permissions the file has
+    /// no owner and shows as the user's, because Linux lets only an owner set times.
+    pub(crate) fn shown_owner_of_special(&self, token: &Token, uid: u32) -> u32 {
+        if self.volume.is_unix() { uid } else { self.number_of(token.user().as_bytes(), true) }
     }
 }

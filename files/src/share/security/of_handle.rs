@@ -33,7 +33,8 @@ pub(super) fn may_move(share: &ShareConfig, token: &Token, handle: &Handle) -> s
 pub(super) fn may_link(
     share: &ShareConfig,
     token: &Token,
-    (handle, opened): (&Handle, AccessMask),
+    handle: &Handle,
+    opened: AccessMask,
     leaves_folder: bool,
 ) -> storage::Result<bool> {
     if opened.contains(AccessMask::READ_DATA | AccessMask::DELETE) {

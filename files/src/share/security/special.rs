@@ -12,6 +12,7 @@ use storage::{Kind, Special, SpecialKind, UnixChange, UnixRights};
 
 use crate::base::{AccessMask, Error, Result};
 use crate::share::Share;
+use crate::share::security::Creation;
 
 fn rights_on_host(special: &Special) -> UnixRights {
     let (uid, gid) = special.owners;
@@ -23,7 +24,7 @@ impl Share {
     /// user.
     pub(crate) fn new_special_owners(&self, token: &Token, folders: &[Vec<u8>]) -> storage::Result<Option<(u32, u32)>> {
         if self.volume.is_unix() {
-            let rights = self.new_file(token, folders, Kind::File, None)?.rights;
+            let rights = self.new_file(Creation { token, folders, kind: Kind::File }, None)?.rights;
             return Ok(rights.uid.zip(rights.gid));
         }
         let gid = match file::group_passed_on(folders) {

@@ -7,8 +7,8 @@ use crate::base::error::{Error, Result};
 use crate::base::name::Name;
 use crate::base::{identity, sys};
 use crate::mount::folder::{self, open_directory, path_of};
+use crate::mount::hidden_folder;
 use crate::mount::open_entry::{OpenEntry, open_entry};
-use crate::mount::{hidden_folder, tree};
 use crate::volume::Volume;
 use crate::volume::metadata::ids;
 
@@ -29,7 +29,7 @@ impl Volume {
             return Ok(());
         }
         if folder::names(self.streams(), Name::stream)?.next().is_some() {
-            tree::walk(self.mount(), self.root()?, |folder, name, _| match self.store_id_for_streams(folder, name) {
+            folder::walk(self.mount(), self.root()?, |folder, name, _| match self.store_id_for_streams(folder, name) {
                 Ok(()) | Err(Error::NotFound | Error::AccessDenied) => Ok(ControlFlow::Continue(())),
                 Err(error) => Err(error),
             })?;

@@ -19,8 +19,11 @@ use super::Handle;
 use crate::base::error::Result;
 use crate::base::formats::record::{SETTING_LASTS, filetime};
 use crate::base::identity;
-use crate::base::stat::{Kind, NOW, Times, time_of, timespec};
-use crate::base::sys::{OFlags, Timestamps, fchown, fcntl_getfl, fcntl_setfl, futimens};
+use crate::base::name::Name;
+use crate::base::path::SmbPath;
+use crate::base::stat::{Kind, NOW, Stat, Times, time_of, timespec};
+use crate::base::sys::{AtFlags, OFlags, Statx, StatxFlags, Timestamps, fchown, fcntl_getfl, fcntl_setfl, futimens, statx};
+use crate::volume::Volume;
 
 /// The times that changes through one handle leave alone (MS-FSA 2.1.1.6).
 #[derive(Debug, Default)]
@@ -186,5 +189,40 @@ impl Handle {
         // A user who may write the file can set only both times together.
 
         Ok(futimens(file, &Timestamps { last_access: NOW, last_modification: NOW })?)
+    }
+
+    /// Reads the file's stamp past the caches of the node and of the kernel.
+    pub fn stamp(&self) -> Result<Stamp> {
+        Ok(Stamp::of_facts(&identity::synced_facts(&self.file)?))
+    }
+}
+
+/// The attributes by which clients check their caches of a file.
+///
+/// It tells cheaply whether any program has changed a file, on this machine or on another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Stamp {
+    changed: SystemTime,
+    written: SystemTime,
+    size: u64,
+}
+
+impl Stamp {
+    /// The stamp of the attributes that an NFS client gets.
+    pub fn of(stat: &Stat) -> Stamp {
+        Stamp { changed: stat.changed, written: stat.written, size: stat.size }
+    }
+
+    fn of_facts(facts: &Statx) -> Stamp {
+        Stamp { changed: time_of(facts.stx_ctime), written: time_of(facts.stx_mtime), size: facts.stx_size }
+    }
+}
+
+impl Volume {
+    /// Like [`Handle::stamp`], for whatever has this path now. It takes one call.
+    pub fn stamp_at(&self, path: &SmbPath) -> Result<Stamp> {
+        let names: Vec<&[u8]> = path.names().iter().map(Name::host_bytes).collect();
+        let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::NO_AUTOMOUNT | AtFlags::STATX_FORCE_SYNC;
+        Ok(Stamp::of_facts(&statx(self.root_fd(), names.join(&b'/'), flags, StatxFlags::BASIC_STATS)?))
     }
 }

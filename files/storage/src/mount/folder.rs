@@ -1,17 +1,21 @@
-//! Opens, lists and syncs a folder of the host, and finds a name in it without regard to case.
+//! Opens, lists and syncs a folder of the host, finds a name in it without regard to case, and goes
+//! through everything below it.
 
 use std::ffi::CStr;
 use std::fs::File;
-use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::ops::ControlFlow;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::path::{Path, PathBuf};
 
 use rustix::io::Errno;
 use rustix::path::Arg;
 
+use super::{Mount, hidden_folder};
 use crate::base::error::{Error, Result};
 use crate::base::identity::{self, Inode};
 use crate::base::name::Name;
-use crate::base::sys::{self, AtFlags, CWD, Dir, Mode, OFlags, Statx, fsync, openat, unlinkat};
+use crate::base::sys::{self, AtFlags, CWD, Dir, FileType, Mode, OFlags, Statx, fsync, openat, unlinkat};
+use crate::base::threads::Threads;
 
 /// How often an entry is looked for that was there a moment ago: it may have been renamed meanwhile.
 pub(crate) const ATTEMPTS_MAX: usize = 4;
@@ -141,4 +145,36 @@ pub(crate) fn scan(
         }
     }
     Ok(first)
+}
+
+/// Shows each entry below `top`: its folder, its name, and the bytes that its path has more than that of `top`. Symbolic links are not followed.
+pub(crate) fn walk(
+    mount: &Mount,
+    top: impl AsFd,
+    mut visit: impl FnMut(BorrowedFd<'_>, &Name, usize) -> Result<ControlFlow<()>>,
+) -> Result<()> {
+    let mut open = vec![(sys::list(top)?, 0)];
+    while let Some((folder, above)) = open.last_mut() {
+        Threads::refuse_superseded_job()?;
+        let Some(entry) = folder.next().transpose()? else {
+            open.pop();
+            continue;
+        };
+        let Some(name) = Name::of_host(entry.file_name(), Name::file) else { continue };
+        let (folder, bytes) = (folder.fd()?, *above + 1 + name.as_str().len());
+        if (name.as_str() == hidden_folder::HIDDEN && hidden_folder::is_kept_in(folder)) || mount.is_control_folder(folder, &name) {
+            continue;
+        }
+        if visit(folder, &name, bytes)?.is_break() {
+            break;
+        }
+        if matches!(entry.file_type(), FileType::Directory | FileType::Unknown) {
+            match open_directory(folder, name.on_host()) {
+                Ok(below) => open.push((sys::list_owned(below)?, bytes)),
+                Err(Errno::NOENT | Errno::STALE | Errno::NOTDIR | Errno::LOOP | Errno::ACCESS) => {}
+                Err(errno) => return Err(errno.into()),
+            }
+        }
+    }
+    Ok(())
 }

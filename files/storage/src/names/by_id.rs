@@ -15,10 +15,10 @@ use lease::FileId;
 use rustix::io::Errno;
 
 use self::file_places::{KEPT_FOR, name_hash, now};
+use super::listing_attributes::UnopenedFile;
 use super::object::{FoundObject, Object};
 use super::open::OpenMode;
 use super::special::Special;
-use super::unopened::UnopenedFile;
 use crate::base::error::{Error, Result};
 use crate::base::identity;
 use crate::base::location::Location;

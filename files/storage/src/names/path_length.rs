@@ -11,8 +11,8 @@ use crate::base::path::{PATH_BYTES_MAX, SmbPath};
 use crate::base::stat::Kind;
 use crate::base::sys::{AtFlags, Mode, mkdirat, unlinkat};
 use crate::handle::Handle;
-use crate::mount::folder::open_directory;
-use crate::mount::{hidden_folder, tree};
+use crate::mount::folder::{self, open_directory};
+use crate::mount::hidden_folder;
 use crate::volume::Volume;
 
 /// How long the move of a folder looks for the longest path in it. Clients give a request up after a minute.
@@ -47,7 +47,7 @@ impl Handle {
             return Ok(());
         }
         let mut longest = bytes;
-        tree::walk(self.volume.mount(), &self.file, |_, _, more| {
+        folder::walk(self.volume.mount(), &self.file, |_, _, more| {
             longest = longest.max(bytes + more);
             if longest > PATH_BYTES_MAX {
                 return Err(Error::TooLong);

@@ -80,7 +80,7 @@ fn a_symbolic_link_leads_nowhere_at_any_component() {
 }
 
 /// Runs `check` while another thread keeps swapping an entry with a link to `target`.
-fn while_swapped(share: &Share, name: &str, target: &std::path::Path, check: impl FnOnce()) {
+fn while_swapped(share: &Share, name: &str, target: &Path, check: impl FnOnce()) {
     let [here, aside, link] = [name, "aside", "link"].map(|name| share.host().join(name));
     symlink(target, &link).expect("linked");
     let stop = AtomicBool::new(false);

@@ -2,10 +2,9 @@
 //! functions take a descriptor, so a lookup or a listing needs no handle.
 
 pub(crate) mod generation;
-mod host_owned;
+pub(crate) mod host_owned;
 pub(crate) mod ids;
 pub(crate) mod large_attributes;
-pub(crate) mod node_user;
 pub(crate) mod other_share;
 pub(crate) mod records;
 mod security_descriptors;

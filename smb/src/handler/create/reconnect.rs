@@ -109,7 +109,9 @@ async fn take_back(
     again: &Reconnecting,
     file_id: Option<FileId>,
 ) -> Result<files::Result<Created>, NtStatus> {
-    let Some(seal) = file_id.and_then(seal_of) else { return Ok(share.reconnect(&mut context.caller()?, again.clone()).await) };
+    let Some(seal) = file_id.and_then(seal_of) else {
+        return Ok(share.reconnect(&mut context.caller()?, again.clone(), None).await);
+    };
     let repeated = repeated_open(request, again, context.is_mac());
     let repeated = repeated.map(|wanted| super::check::with_client_traits(wanted, context, request)).transpose()?;
     Ok(share.reconnect_sealed(&mut context.caller()?, again.clone(), seal, repeated).await)

@@ -1,18 +1,21 @@
-//! Opens a file for a client that only looks at attributes, or sets them. The lease table has nothing to say about that.
+//! The opens that the lease table need not hear of: those that only look at attributes or set them,
+//! and those that only rename or delete a file.
 
 use std::sync::Arc;
 
 use lease::{Access, Operation, OplockLevel};
-use storage::Stat;
+use storage::{Kind, Stat};
 
-use crate::base::{AccessMask, CreateAction, CreateOptions, Event, Result};
+use crate::base::{AccessMask, CreateAction, CreateOptions, Event, Result, ShareAccess};
+use crate::operations::caller::Purpose;
 use crate::operations::create::resolve::Target;
 use crate::operations::create::{Created, Wanted};
+use crate::operations::names::{By, Entry, is_for_open};
 use crate::operations::{Caller, Open};
 use crate::share::Share;
 
 /// Whether a request that gets these rights asks for no more than that.
-fn only_looks(wanted: &Wanted, access: AccessMask) -> bool {
+pub(crate) fn only_looks(wanted: &Wanted, access: AccessMask) -> bool {
     !wanted.options.contains(CreateOptions::DELETE_ON_CLOSE) && takes_nothing(wanted, access)
 }
 
@@ -22,11 +25,6 @@ pub(crate) fn takes_nothing(wanted: &Wanted, access: AccessMask) -> bool {
     let plain = wanted.lease.is_none() && wanted.oplock == OplockLevel::None && wanted.durable.is_none() && wanted.app.is_none();
     let changes = wanted.overwrites() || wanted.replay;
     plain && !changes && wanted.allocation.is_none() && Access(access.bits()).is_stat_beside_oplocks()
-}
-
-/// The same before the rights are known.
-pub(crate) fn may_only_look(wanted: &Wanted) -> bool {
-    only_looks(wanted, wanted.desired)
 }
 
 /// Opens the file without the table, if that is enough. A new one is told to its folder. None if the table has to be asked.
@@ -74,4 +72,44 @@ pub(crate) fn created(caller: &Caller<'_>, open: Open, target: &Target, stat: St
     }
     let action = if target.made { CreateAction::Created } else { CreateAction::Opened };
     Created { open, action, lease: None, oplock: OplockLevel::None, durable: None, stat, maximal: target.rights.maximal }
+}
+
+/// Opens a file that the same frame renames or deletes and closes again, as Linux does for each
+/// rename and unlink. It deletes the file if that is the purpose. None if the table has to be
+/// asked.
+///
+/// An intent holds the file, and if nobody has the file open then, the open would have been granted
+/// too. So the client waits for only one log entry.
+pub(crate) async fn brief(
+    caller: &mut Caller<'_>,
+    share: &Arc<Share>,
+    wanted: &Wanted,
+    target: &Target,
+) -> Result<Option<Created>> {
+    let (Some(purpose), Some(stat)) = (caller.request.purpose, target.stat) else { return Ok(None) };
+    let deletes = wanted.options.contains(CreateOptions::DELETE_ON_CLOSE);
+    let is_brief = deletes == (purpose == Purpose::Close)
+        && target.rights.granted.contains(AccessMask::DELETE)
+        && takes_nothing(wanted, target.rights.granted.difference(AccessMask::DELETE))
+        && wanted.share_access == ShareAccess::READ | ShareAccess::WRITE | ShareAccess::DELETE;
+    let file = target.handle.key();
+    let is_plain_file = stat.kind == Kind::File && stat.links == 1 && file.stream.is_none() && !target.handle.is_through_symlink();
+    if !is_brief || !is_plain_file {
+        return Ok(None);
+    }
+    if !caller.service.seem_closed(vec![file]).await {
+        return Ok(None);
+    }
+    let mut open = unrecorded(caller, share, wanted, target);
+    if deletes {
+        let entry = Entry::File(Arc::clone(&target.handle));
+        let link = entry.named().link();
+        match share.remove_entry(caller, By::Unopened, entry, link).await {
+            Err(error) if is_for_open(&error) => return Ok(None),
+            removed => removed?,
+        }
+        open.options.remove(CreateOptions::DELETE_ON_CLOSE);
+        open.has_removed = true;
+    }
+    Ok(Some(created(caller, open, target, stat)))
 }

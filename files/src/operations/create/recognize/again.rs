@@ -6,14 +6,13 @@ use lease::{
     CreateGuid, Durable, FailoverCommand, FileKey, Grant, LeaseRequest, OpenId, OpenedAs, OplockLevel, Reconnect, Rejection, Seal,
 };
 use storage::Error::{AccessDenied, Busy, Exhausted, InvalidName, Io, NotDirectory, NotFound, PathNotFound, Unavailable};
-use storage::{Handle, SmbPath, fold};
+use storage::{Handle, Named, SmbPath, fold};
 use tenure_boxed::boxed;
 use tenure_sdk::{CallError, Reconnected};
 
 use crate::base::budget::Kept;
 use crate::base::{AccessMask, Cost, CreateAction, CreateOptions, Error, Result};
 use crate::operations::create::Created;
-use crate::operations::create::authorize::maximal;
 use crate::operations::create::follow::THROUGH_LINK;
 use crate::operations::create::wanted::MAY_BE_ABANDONED;
 use crate::operations::{Caller, Open, Progress};
@@ -47,19 +46,10 @@ pub(crate) struct Regranted {
 }
 
 impl Share {
-    /// Has the table give a durable open back, and opens its file again.
+    /// Has the table give a durable open back, and opens its file again. The open keeps its `seal`,
+    /// because the client expects the same handle as before.
     #[boxed]
-    pub async fn reconnect(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Reconnecting) -> Result<Created> {
-        self.reconnect_with(caller, wanted, None).await
-    }
-
-    /// The open keeps its `seal`, because the client expects the same handle as before.
-    pub(crate) async fn reconnect_with(
-        self: &Arc<Self>,
-        caller: &mut Caller<'_>,
-        wanted: Reconnecting,
-        seal: Option<Seal>,
-    ) -> Result<Created> {
+    pub async fn reconnect(self: &Arc<Self>, caller: &mut Caller<'_>, wanted: Reconnecting, seal: Option<Seal>) -> Result<Created> {
         let service = Arc::clone(&caller.service);
         service.vouch_during(caller.session, self.config().share, Box::pin(self.take_back(caller, wanted, seal))).await
     }
@@ -103,9 +93,7 @@ impl Share {
         serve_again(caller, self, Regranted { id, seal, create_guid, before, lease, oplock, durable: Some(durable) }, (path, found))
             .await
     }
-}
 
-impl Share {
     /// Borrows a stranded open that Linux uses without a reconnect. Its `file` is at one of these
     /// `paths`. The caller has to [give the open back](crate::Service::give_back).
     #[boxed]
@@ -185,7 +173,7 @@ pub(crate) async fn serve_again(
         if !of_share.reaches(&handle.path()) {
             return Err(NotFound);
         }
-        Ok((handle.stat()?, maximal(&of_share, &token, handle, &above)?))
+        Ok((handle.stat()?, of_share.rights(&token, Named::File(handle), &above)?))
     };
     if let Some(open) = caller.waiter.open(id) {
         let known = open.run(caller, Cost::Long, look).await?;

@@ -35,7 +35,7 @@ impl Share {
         repeated: Option<Wanted>,
     ) -> Result<Created> {
         let unknown = Error::Rejected(Rejection::NoSuchDurableOpen);
-        let (id, repeated) = match (self.reconnect_with(caller, wanted.clone(), Some(seal)).await, wanted.open.zip(repeated)) {
+        let (id, repeated) = match (self.reconnect(caller, wanted.clone(), Some(seal)).await, wanted.open.zip(repeated)) {
             (Err(error), Some(orphan)) if error == unknown => orphan,
             (reconnected, _) => return reconnected,
         };
@@ -48,7 +48,7 @@ impl Share {
             | Err(
                 Error::Rejected(Rejection::NoSuchDurableOpen)
                 | Error::File(NotFound | PathNotFound | NotDirectory | IsDirectory | InvalidName | AccessDenied),
-            ) => self.reconnect_with(caller, wanted, Some(seal)).await,
+            ) => self.reconnect(caller, wanted, Some(seal)).await,
             Err(error) => Err(error),
         }
     }

@@ -10,7 +10,7 @@ use storage::Error::Exists;
 use tenure_boxed::boxed;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-use crate::base::{AccessMask, Cost, CreateAction, CreateDisposition, Result};
+use crate::base::{AccessMask, Cost, CreateAction, Result};
 use crate::operations::Caller;
 use crate::operations::create::{Created, Wanted};
 use crate::operations::once::refuse_repeat;
@@ -61,13 +61,6 @@ impl Attempt {
                 opened
             }
         }
-    }
-}
-
-impl Wanted {
-    /// True if the log has to know of the new entry, provided that the request has a key.
-    pub(super) fn is_recorded_creation(&self) -> bool {
-        self.disposition == CreateDisposition::Create || self.is_of_nfs() && self.disposition == CreateDisposition::OpenIf
     }
 }
 

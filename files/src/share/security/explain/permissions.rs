@@ -1,12 +1,19 @@
-//! Names the mode or the ACL entry that decides a user's access to a file.
+//! Names the mode or the ACL entry that decides a user's access to a file. It also finds what the
+//! host refuses to the node itself. No client can do that either, whatever its rights.
+
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::PathBuf;
 
 use identity::sid::OWNER_RIGHTS;
 use identity::{Sid, Token};
 use policy::list::{ALLOWED, DENIED, DENIED_CALLBACK, Entry, INHERIT_ONLY, entries};
 use policy::{Descriptor, file};
+use rustix::fs::{Access, AtFlags, CWD, accessat, stat};
+use rustix::io::Errno;
 use storage::{AclTag, Extra, Handle, Kind, Name, SmbPath, UnixRights};
 
-use super::Reason;
+use super::{Action, Reason};
 use crate::base::AccessMask;
 use crate::share::Share;
 use crate::share::security::unix::{Actor, stored};
@@ -105,26 +112,51 @@ impl Share {
             let facts = format!("belongs to uid {uid} and gid {gid}, and has the mode {:04o}", mode & 0o7777);
             return Ok(Reason::new("mode", format!("On the host, {name} {facts}, which binds until it gets an ACL")));
         }
-        Ok(self.by_own_or_inherited_acl(token, right, &descriptor, &path, &handle.with_above()?))
-    }
-
-    /// `stored` has the stored descriptors from the root of the volume down to the file.
-    fn by_own_or_inherited_acl(
-        &self,
-        token: &Token,
-        right: AccessMask,
-        acl: &Descriptor,
-        path: &SmbPath,
-        stored: &[Vec<u8>],
-    ) -> Reason {
+        let stored = handle.with_above()?;
         let Some(depth) = stored.iter().rposition(|bytes| Descriptor::kept(bytes).has_list()) else {
-            return Reason::new("key", "The share's keys admit the user, and no ACL is set here or on a folder above");
+            return Ok(Reason::new("key", "The share's keys admit the user, and no ACL is set here or on a folder above"));
         };
         let mut name = self.shown(path.names());
         if depth < path.names().len() {
-            name = format!("{name}, inherited from {},", self.shown(&path.names()[..depth]));
+            name = format!("{name}, inherited from {},", name_at(depth));
         }
-        by_acl(acl, token, right, &name)
+        Ok(by_acl(&descriptor, token, right, &name))
+    }
+
+    /// None if the node's own user may do this. It asks without opening the file, because an open
+    /// for writing would show as a write on the host. This function blocks.
+    pub(super) fn host_refusal(&self, path: &SmbPath, action: Action) -> storage::Result<Option<Reason>> {
+        let names = path.names();
+        match action {
+            Action::Read => self.refusal_of(names, Access::READ_OK),
+            Action::Write => self.refusal_of(names, Access::WRITE_OK),
+            // The mode of the file does not matter for its deletion, but its immutability does.
+            Action::Delete => match self.refusal_of(names, Access::WRITE_OK)? {
+                Some(reason) if reason.cause == "attribute" => Ok(Some(reason)),
+                Some(_) | None => self.refusal_of(&names[..names.len().saturating_sub(1)], Access::WRITE_OK),
+            },
+        }
+    }
+
+    fn refusal_of(&self, names: &[Name], needed: Access) -> storage::Result<Option<Reason>> {
+        let below: PathBuf = names.iter().map(|name| OsStr::from_bytes(name.host_bytes())).collect();
+        let on_host = self.config().path.join(below);
+        let name = self.shown(names);
+        Ok(Some(match accessat(CWD, &on_host, needed, AtFlags::EACCESS) {
+            Ok(()) => return Ok(None),
+            Err(Errno::ROFS) => Reason::new("path", format!("The node has mounted the file system of {name} read-only")),
+            Err(Errno::PERM) => Reason::new("attribute", format!("On the host, {name} is immutable, which chattr -i ends")),
+            Err(Errno::ACCESS) => {
+                let facts = stat(&on_host).map_err(std::io::Error::from)?;
+                let own_uid = rustix::process::geteuid().as_raw();
+                let permissions = format!("belongs to uid {} and has the mode {:04o}", facts.st_uid, facts.st_mode & 0o7777);
+                Reason::new(
+                    "mode",
+                    format!("On the host, {name} {permissions}. That keeps out the node, which runs as uid {own_uid}"),
+                )
+            }
+            Err(error) => return Err(std::io::Error::from(error).into()),
+        }))
     }
 }
 
