@@ -20,7 +20,7 @@ const GROUP: u32 = 10;
 const RIGHTS: [(u32, AccessMask); 3] =
     [(READ, AccessMask::READ_DATA), (WRITE, AccessMask::WRITE_DATA), (EXECUTE, AccessMask::EXECUTE)];
 
-pub fn ids() -> impl Iterator<Item = UnixId> {
+pub(crate) fn ids() -> impl Iterator<Item = UnixId> {
     [OWNER, 2, 3].map(UnixId::User).into_iter().chain([GROUP, 11, 12].map(UnixId::Group))
 }
 
@@ -32,7 +32,7 @@ fn without_gid() -> Sid {
     Sid::of_name("a group without a gid")
 }
 
-pub fn descriptor<'a>(entries: impl IntoIterator<Item = Entry<'a>>) -> Descriptor {
+pub(crate) fn descriptor<'a>(entries: impl IntoIterator<Item = Entry<'a>>) -> Descriptor {
     let (owner, group, list) = (sid(UnixId::User(OWNER)), sid(UnixId::Group(GROUP)), list::encode(entries).unwrap());
     Descriptor { control: DACL_PRESENT, owner, group, list, ..Descriptor::default() }
 }
