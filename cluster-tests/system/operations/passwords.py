@@ -36,6 +36,8 @@ def check_a_user_changes_her_own_password() -> None:
         until("the others have a leader", lambda: cluster.status().get("survives_failures") == 0)
         has(change(" ANN ", "secret", NEW), "Your password is changed")
         web.look("own-password-changed")
+        web.page.reload()
+        has(web.text(), "the password was changed then")
         has(cluster.smbclient("share", node=3, user=f"ann%{NEW}"), WORKS)
         has(cluster.smbclient("share", node=3, user="ann%secret"), NO_LOGON)
         logged(cluster.logs, "a user has changed their own password")
@@ -52,7 +54,7 @@ def check_the_help_desk_helps_and_gains_nothing() -> None:
     with exporting() as cluster, browsing(cluster.host(2)) as web:
         cluster.do("group", "add", "support")
         cluster.do("group", "add", "auditors")
-        for user in (["ada", "groups=administrators"], ["hal", "groups=support"], ["vic", "groups=auditors"], ["ann"], ["rob"], ["gone", "disabled=true"]):
+        for user in (["ada", "groups=administrators"], ["hal", "groups=support"], ["vic", "groups=auditors"], ["ann"], ["rob"], ["toor", "uid=0", "--yes"], ["gone", "disabled=true"]):
             cluster.do("user", "add", *user)
         (folder := cluster.root / "build").mkdir()
         cluster.do("share", "add", "build", "--path", folder, "admins=rob")
@@ -70,7 +72,7 @@ def check_the_help_desk_helps_and_gains_nothing() -> None:
         has(web.submit("Set the password", password=NEW, repeated=NEW), "Set the password of 'ann'", "sessions stay open")
         has(cluster.smbclient("share", node=3, user=f"ann%{NEW}"), WORKS)
         has(web.follow("Changes"), "user hal")
-        for user in ("ada", "hal", "vic", "rob", "gone"):
+        for user in ("ada", "hal", "vic", "rob", "toor", "gone"):
             web.visit(f"/users?name={user}")
             has(web.submit("Set the password", password=NEW, repeated=NEW), "Only an administrator can set")
 
@@ -83,12 +85,15 @@ def check_the_help_desk_helps_and_gains_nothing() -> None:
         assert helper.log_on("hal")
         for fields in (
             {"action": "add-member", "group": "administrators", "account": "hal"},
-            {"action": "add-helper", "account": "ann"},
+            {"action": "add-to-help-desk", "account": "ann"},
             {"action": "set", "kind": "user", "name": "ada", **twice(NEW)},
             {"action": "undo", "number": "1"},
             {"action": "drain", "node": "n1"},
         ):
             equal((fields, helper.send("/users", fields)), (fields, 403))
+        # A plan in place of the change would let the help desk try passwords unseen.
+        equal(helper.send("/users", {"action": "reset-password", "name": "ann", "asks": "always", **twice("guess")}), 200)
+        has(cluster.smbclient("share", node=3, user="ann%guess"), WORKS)
         cluster.do("user", "set", "hal", "groups+=administrators")
         equal(helper.send("/groups", {"action": "add", "kind": "group", "name": "new"}), 403)
         cluster.do("server", "set", "help_desk=")
@@ -122,7 +127,7 @@ def check_the_forms_keep_what_is_typed() -> None:
         web.page.go_back()
         equal(typed("comment"), "Drafts")
         web.submit("Show the plan")
-        has(web.submit("Cancel"), "Nothing was changed")
+        web.submit("Cancel")
         equal(typed("comment"), "Drafts")
         assert not cluster.json("share", "show", "plans")["comment"]
 

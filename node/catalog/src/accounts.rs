@@ -139,7 +139,7 @@ impl Draft {
         let has_lost_staff = ROLES.iter().any(|role| former.list(role).iter().any(|name| !server.list(role).contains(name)));
         for logon in self.all(Kind::WebLogon) {
             // The catalog does not know through which entry a user of the domain has a role.
-            if has_lost_staff && logon.flag(key::IS_VIEWER) {
+            if has_lost_staff && logon.flag(key::IS_NO_ADMINISTRATOR) {
                 self.delete(Kind::WebLogon, &logon.name);
             }
             let Some(before) = logon.text("user").and_then(|name| Record::find(&self.base, Kind::User, name)) else { continue };

@@ -178,7 +178,7 @@ pub const FILES_IMPORTED: &Flag = &Flag::new("files_imported", false);
 /// Of the authority: its rotation goes past the first step.
 pub const PROCEEDS: &Flag = &Flag::new("proceeds", false);
 /// Of a logon in a browser: its user was no administrator then.
-pub const IS_VIEWER: &Flag = &Flag::new("is_viewer", false);
+pub const IS_NO_ADMINISTRATOR: &Flag = &Flag::new("is_viewer", false);
 /// Of such a logon: its user belonged to the help desk.
 pub const IS_HELP_DESK: &Flag = &Flag::new("is_help_desk", false);
 /// Of a newcomer: the leader has made it a member.

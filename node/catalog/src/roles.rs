@@ -59,10 +59,11 @@ impl Draft {
             record.list(list).iter().filter_map(|name| listed_sid(record, self, name)).any(|sid| own.contains(&sid))
         };
         let server = self.single(Kind::Server);
-        if self.is_enabled_administrator(&user) || ROLES.iter().any(|role| names_user(&server, role)) {
+        if own.iter().any(|sid| sid.to_string() == ADMINISTRATORS.1) || ROLES.iter().any(|role| names_user(&server, role)) {
             return refuse("has a role in these pages");
         }
-        if self.all(Kind::Share).iter().any(|share| names_user(share, key::ADMINS)) {
+        let has_id_of_root = ["uid", "gid"].iter().any(|id| user.parsed(id) == Some(0_u32));
+        if has_id_of_root || self.all(Kind::Share).iter().any(|share| names_user(share, key::ADMINS)) {
             return refuse("acts as root on a share");
         }
         Ok(())

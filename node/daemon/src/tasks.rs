@@ -62,7 +62,7 @@ impl CatalogNode {
             Task::ListOpens(request) => Some(Done::Opens(self.own_open_files(&Search::new(request, "")).await?)),
             Task::Drain(request) => {
                 // One node may drain another only for an administrator in a browser.
-                if Record::all(&self.applied(), Kind::WebLogon).all(|logon| logon.flag(key::IS_VIEWER)) {
+                if Record::all(&self.applied(), Kind::WebLogon).all(|logon| logon.flag(key::IS_NO_ADMINISTRATOR)) {
                     return Err(Status::permission_denied("no administrator is logged on in a browser"));
                 }
                 let (service, caller) = (rpc::own_admin_service(self.coordinator.clone(), &self.options), rpc::caller());

@@ -21,7 +21,7 @@ use super::form::{Action, Fields, url};
 use super::frame::{Visit, link, success};
 use super::record_form::{PASSWORD_FIELDS, field_names, new_password_in, shown_value};
 use super::{changes, new_share, records};
-use crate::catalog::{CatalogNode, Premise};
+use crate::catalog::{CatalogNode, ChangeOptions, Premise};
 use crate::own_survey::Surveyor;
 
 /// The time for a page and its style sheet to reach the browser, before the node's addresses move.
@@ -69,8 +69,8 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
         | Action::RemoveMember
         | Action::AddViewer
         | Action::RemoveViewer
-        | Action::AddHelper
-        | Action::RemoveHelper => {
+        | Action::AddToHelpDesk
+        | Action::RemoveFromHelpDesk => {
             return change_list(visit, form, action).await;
         }
         Action::ResetPassword => return reset_password(visit, form).await,
@@ -78,7 +78,7 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
         Action::Undo => {
             let number = form.get("number").parse().map_err(|_| malformed("number"))?;
             let response = changes::submit(visit, form, None, number, None).await?;
-            return Ok(outcome_of(visit, form, &response, format!("Undid change {number}.")));
+            return Ok(outcome_of(form, &response, format!("Undid change {number}.")));
         }
         Action::TakeSnapshot => {
             let taken = service.take_snapshot(Request::new(pb::TakeSnapshotRequest { share: text("share") })).await?.into_inner();
@@ -216,10 +216,10 @@ async fn change(visit: &Visit<'_>, form: &Fields, action: Action) -> Result<Outc
         unfenced::warn(&visit.site.node().others, name, &mut response.outcome.get_or_insert_default().warnings).await;
     }
     let mut done = format!("{verb} the {} {}.", kind.name(), quoted(name));
-    if action == Action::Set && !form.get(PASSWORD_FIELDS[0]).is_empty() {
+    if action == Action::Set && !form.get(PASSWORD_FIELDS[0]).is_empty() && form.get("key.disabled") != "true" {
         done = format!("{done} {SESSIONS_STAY}");
     }
-    Ok(outcome_of(visit, form, &response, done))
+    Ok(outcome_of(form, &response, done))
 }
 
 /// Sets a password for the help desk. An administrator uses the user's whole form.
@@ -227,14 +227,17 @@ async fn reset_password(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Sta
     let name = form.get("name");
     let settings = vec![pb::CatalogSetting { key: "password".to_owned(), values: vec![new_password_in(form)?.to_owned()] }];
     let change = Change::Set(pb::CatalogRecord { kind: Kind::User.name().to_owned(), name: name.to_owned(), settings });
-    let response = changes::submit(visit, form, Some(change), 0, Some(Premise::OrdinaryUser(name.to_owned()))).await?;
-    Ok(outcome_of(visit, form, &response, format!("Set the password of {}. {SESSIONS_STAY}", quoted(name))))
+    // A plan would tell whether a guess equals the present password, and would leave no trace.
+    let request = pb::ChangeWithPlanRequest { asks_first: false, ..changes::request(form, Some(change), 0) };
+    let options = ChangeOptions { premise: Some(Premise::OrdinaryUser(name.to_owned())), ..ChangeOptions::default() };
+    let response = Box::pin(visit.site.node().change_audited(request, options)).await?;
+    Ok(Outcome::Done(result_of(&response, format!("Set the password of {}. {SESSIONS_STAY}", quoted(name)))))
 }
 
 /// Adds or removes one member of a group or of a role.
 async fn change_list(visit: &Visit<'_>, form: &Fields, action: Action) -> Result<Outcome, Status> {
     let (account, group) = (form.get("account").trim(), form.get("group"));
-    let (verb, sign, preposition) = if matches!(action, Action::AddMember | Action::AddViewer | Action::AddHelper) {
+    let (verb, sign, preposition) = if matches!(action, Action::AddMember | Action::AddViewer | Action::AddToHelpDesk) {
         ("Added", '+', "to")
     } else {
         ("Removed", '-', "from")
@@ -242,7 +245,7 @@ async fn change_list(visit: &Visit<'_>, form: &Fields, action: Action) -> Result
     // The users store their groups, and the group administrators needs no record of its own.
     let (kind, name, key, item, list) = if matches!(action, Action::AddMember | Action::RemoveMember) {
         (Kind::User, account, "groups", group, format!("the group {}", quoted(group)))
-    } else if matches!(action, Action::AddHelper | Action::RemoveHelper) {
+    } else if matches!(action, Action::AddToHelpDesk | Action::RemoveFromHelpDesk) {
         (Kind::Server, "", key::HELP_DESK.name, account, "the help desk".to_owned())
     } else {
         (Kind::Server, "", key::VIEWERS.name, account, "the viewers".to_owned())
@@ -250,7 +253,7 @@ async fn change_list(visit: &Visit<'_>, form: &Fields, action: Action) -> Result
     let settings = vec![pb::CatalogSetting { key: format!("{key}{sign}"), values: vec![item.to_owned()] }];
     let change = Change::Set(pb::CatalogRecord { kind: kind.name().to_owned(), name: name.to_owned(), settings });
     let response = changes::submit(visit, form, Some(change), 0, None).await?;
-    Ok(outcome_of(visit, form, &response, format!("{verb} {} {preposition} {list}.", quoted(account))))
+    Ok(outcome_of(form, &response, format!("{verb} {} {preposition} {list}.", quoted(account))))
 }
 
 async fn create_share(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
@@ -263,7 +266,7 @@ async fn create_share(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Statu
     let created = visit.site.node().create_share(request).await?;
     let mut response = created.change.unwrap_or_default();
     if response.awaits_consent != 0 {
-        return Ok(Outcome::Asking(changes::question(visit, form, &response)));
+        return Ok(Outcome::Asking(changes::question(form, &response)));
     }
     unfenced::warn(&visit.site.node().others, name, &mut response.outcome.get_or_insert_default().warnings).await;
     Ok(Outcome::Done(html! {
@@ -276,9 +279,9 @@ async fn create_share(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Statu
 
 /// The plan of a change of the catalog, or its result. `done` is the result's first sentence if a
 /// record has changed.
-fn outcome_of(visit: &Visit<'_>, form: &Fields, response: &pb::ChangeWithPlanResponse, done: String) -> Outcome {
+fn outcome_of(form: &Fields, response: &pb::ChangeWithPlanResponse, done: String) -> Outcome {
     if response.awaits_consent != 0 {
-        return Outcome::Asking(changes::question(visit, form, response));
+        return Outcome::Asking(changes::question(form, response));
     }
     Outcome::Done(html! { (result_of(response, done)) (changes::plan(response)) })
 }

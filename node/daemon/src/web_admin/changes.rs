@@ -13,7 +13,7 @@ use tonic::{Request, Status};
 use super::form::{Action, Fields};
 use super::frame::{Visit, hidden, text, warnings};
 use super::listing::{Cell, Listing, Row};
-use super::record_form::{PASSWORD_FIELDS, password_inputs};
+use super::record_form::{HAD_PASSWORD, PASSWORD_FIELDS, password_inputs};
 use crate::catalog::{ChangeOptions, Premise};
 
 /// The pages' forms have this field. A program that posts without it gets warnings, and is not
@@ -69,7 +69,7 @@ pub(super) fn plan(response: &pb::ChangeWithPlanResponse) -> Markup {
 }
 
 /// Shows a plan, and offers to send its form again with the consent.
-pub(super) fn question(visit: &Visit<'_>, form: &Fields, response: &pb::ChangeWithPlanResponse) -> Markup {
+pub(super) fn question(form: &Fields, response: &pb::ChangeWithPlanResponse) -> Markup {
     // A page must not contain a password, so the administrator types it again.
     let kept = form.iter().filter(|(name, _)| *name != CONSENT && !PASSWORD_FIELDS.contains(name));
     let has_password = !form.get(PASSWORD_FIELDS[0]).is_empty();
@@ -84,7 +84,7 @@ pub(super) fn question(visit: &Visit<'_>, form: &Fields, response: &pb::ChangeWi
         form.record method="post" {
             @for (name, value) in kept { (hidden(name, value)) }
             (hidden(CONSENT, &response.awaits_consent.to_string()))
-            @if has_password { div.fields { (password_inputs("The new password", true)) } }
+            @if has_password { (hidden(HAD_PASSWORD, "1")) div.fields { (password_inputs("The new password", true)) } }
             button.main { "Confirm" }
             " "
             button name=(CANCEL) value="1" formnovalidate { "Cancel" }

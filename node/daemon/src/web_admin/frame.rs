@@ -130,8 +130,7 @@ pub(super) struct Visit<'a> {
 }
 
 impl Visit<'_> {
-    /// True for an administrator.
-    pub(super) fn may_change(&self) -> bool {
+    pub(super) fn is_administrator(&self) -> bool {
         self.logon.role == PageRole::Administrator
     }
 

@@ -229,7 +229,7 @@ async fn admit(connection: &Connection, request: Request, make_page: MakePage) -
         };
         return Ok(framed(&visit, code, &html! {}, &page));
     }
-    let bytes_max = if visit.may_change() { FORM_BYTES_MAX } else { SMALL_FORM_BYTES_MAX };
+    let bytes_max = if visit.is_administrator() { FORM_BYTES_MAX } else { SMALL_FORM_BYTES_MAX };
     let form = form_in(request, bytes_max).await?;
     if !logon.has_form_token(form.get("token")) {
         return Err(refuse_foreign(peer, "it lacks the logon's token"));
@@ -284,7 +284,7 @@ async fn act<'a>(mut visit: Visit<'a>, form: &'a Fields, make_page: MakePage) ->
     if form.find(changes::CANCEL).is_some() {
         visit.refused = Some(form);
         let page = make_page(&visit).await.unwrap_or_else(|status| failure(status.message()).into());
-        return framed(&visit, StatusCode::OK, &html! { p.message role="status" { "Nothing was changed." } }, &page);
+        return framed(&visit, StatusCode::OK, &html! {}, &page);
     }
     let done = timeout(ACTION_WITHIN, actions::run(&visit, form)).await;
     let no_query = Fields::default();

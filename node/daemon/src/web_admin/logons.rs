@@ -14,7 +14,7 @@ use super::Site;
 use crate::catalog::CatalogNode;
 
 const LOGON_LASTS: Duration = Duration::from_secs(8 * 3600);
-/// At this limit a new logon ends the oldest one. Viewers' logons end first.
+/// At this limit a new logon ends the oldest one. Administrators' logons end last.
 const LOGONS_MAX: usize = 256;
 
 /// A valid logon.
@@ -70,7 +70,7 @@ impl Site {
         let user = Administrator { name, valid_by };
         let role = user.role(accounts, &staff_of(&catalog));
         // A cookie never gains rights, so a promoted user has to log on again.
-        let at_logon = match (record.flag(key::IS_VIEWER), record.flag(key::IS_HELP_DESK)) {
+        let at_logon = match (record.flag(key::IS_NO_ADMINISTRATOR), record.flag(key::IS_HELP_DESK)) {
             (false, _) => PageRole::Administrator,
             (true, true) => PageRole::HelpDesk,
             (true, false) => PageRole::Viewer,
@@ -96,13 +96,15 @@ impl Site {
         let record = Record::new(Kind::WebLogon, record_name(&cookie))
             .with("user", &user.name)
             .with("valid_by", &user.valid_by)
-            .with(key::IS_VIEWER, role != PageRole::Administrator)
+            .with(key::IS_NO_ADMINISTRATOR, role != PageRole::Administrator)
             .with(key::IS_HELP_DESK, role == PageRole::HelpDesk);
         let add = |draft: &mut Draft| {
             let mut known = draft.all(Kind::WebLogon);
             let time = now();
             let has_ended = |logon: &Record| logon.parsed("until") <= Some(time);
-            known.sort_by_key(|logon| (has_ended(logon), logon.flag(key::IS_VIEWER), Reverse(logon.parsed::<u64>("until"))));
+            known.sort_by_key(|logon| {
+                (has_ended(logon), logon.flag(key::IS_NO_ADMINISTRATOR), Reverse(logon.parsed::<u64>("until")))
+            });
             let staying = known.partition_point(|logon| !has_ended(logon)).min(LOGONS_MAX - 1);
             known[staying..].iter().for_each(|logon| draft.delete(Kind::WebLogon, &logon.name));
             // `tenure web disable` may have come first, and has to end every logon.

@@ -16,7 +16,7 @@ use super::records;
 fn add_form(visit: &Visit<'_>, action: Action, group: &str, [label, button]: [&str; 2]) -> Markup {
     let typed = visit.refused_form(action).map_or("", |form| form.get("account"));
     html! {
-        @if visit.may_change() {
+        @if visit.is_administrator() {
             form.filter method="post" autocapitalize="none" {
                 (visit.form_fields(action))
                 (hidden("group", group))
@@ -87,8 +87,8 @@ pub(super) async fn roles_page(visit: &Visit<'_>) -> Result<Markup, Status> {
         (listed(visit, administrators))
         h2 { "Help desk" }
         p { "They can read every page, close a file, and set the password of a user who has no role. Whoever sets a password can log on with it, so Changes lists each." }
-        (add_form(visit, Action::AddHelper, "", [r"User or group, as support or EXAMPLE\support", "Add to the help desk"]))
-        (holders(key::HELP_DESK, Action::RemoveHelper, "There is no help desk."))
+        (add_form(visit, Action::AddToHelpDesk, "", [r"User or group, as support or EXAMPLE\support", "Add to the help desk"]))
+        (holders(key::HELP_DESK, Action::RemoveFromHelpDesk, "There is no help desk."))
         h2 { "Viewers" }
         p { "They can read every page, and so learn the names and permissions of files. They can change nothing, and read no file's content." }
         (add_form(visit, Action::AddViewer, "", [r"User or group, as support or EXAMPLE\support", "Add viewer"]))

@@ -11,7 +11,7 @@ use tonic::Status;
 
 use super::Site;
 use super::form::Fields;
-use super::frame::{document, success};
+use super::frame::{document, hidden, success};
 use super::record_form::{new_password_in, password_inputs};
 use crate::catalog::aside;
 
@@ -23,6 +23,7 @@ pub(super) fn page(message: &Markup, user: &str) -> Markup {
     framed(&html! {
         (message)
         form.fields method="post" action="/password" {
+            (hidden("random", &rand::random::<u64>().to_string()))
             label { span { "User" } input name="user" value=(user) autocomplete="username" autocapitalize="none" required autofocus; }
             label { span { "Present password" } input name="present" type="password" autocomplete="current-password" required; }
             (password_inputs("New password", true))
@@ -46,8 +47,8 @@ fn hash_of(user: &Record) -> Option<[u8; 16]> {
 impl Site {
     /// Carries out the page's form, and returns the page that says so.
     ///
-    /// The change stays out of the catalog's history, from which users could otherwise push the
-    /// administrators' changes.
+    /// The change stays out of the catalog's history. That is short, and users' changes would crowd
+    /// out those of the administrators.
     pub(super) async fn change_own_password(&self, peer: SocketAddr, form: &Fields) -> Result<Markup, Status> {
         let node = self.node();
         let name = trimmed_name(form.get("user"));
@@ -67,6 +68,10 @@ impl Site {
         // A stranger must not get as far as the queue of the catalog's changes.
         let catalog = node.newest().await?;
         let guess = self.guesses.begin(peer)?;
+        if catalog.has_made(form.id) {
+            guess.was_right();
+            return Ok(framed(&success("This form was sent before, and the password was changed then.", &[])));
+        }
         check_present(Record::find(&catalog, Kind::User, name))?;
         guess.was_right();
 
@@ -80,7 +85,7 @@ impl Site {
             let file_shares = node.file_shares();
             Ok((aside(move || draft.check(&file_shares).map(|()| draft)).await??, ()))
         };
-        let (catalog, _) = node.transact(rand::random(), prepare).await?;
+        let (catalog, _) = node.transact(form.id, prepare).await?;
         tracing::info!(target: "audit", from = %peer, who = quoted(name), "a user has changed their own password");
 
         let (_, lagging) = node.await_members(pb::AwaitCatalogRequest { version: catalog.version(), shares: Vec::new() }).await;

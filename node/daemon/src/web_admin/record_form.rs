@@ -5,7 +5,7 @@ use tenure_catalog::key::Flag;
 use tenure_catalog::{Kind, Record, Type};
 use tonic::Status;
 
-use super::changes::{ALWAYS, ASKS_FIRST};
+use super::changes::{ALWAYS, ASKS_FIRST, CANCEL};
 use super::form::{Action, Fields, url};
 use super::frame::{Visit, hidden};
 use super::key_help::{GROUPS, KeyGroup};
@@ -23,6 +23,8 @@ const GID: [&str; 3] = ["gid", "Unix group id", "Shares for Linux need it."];
 const FIRST_MEMBERS: [&str; 3] = ["members", "First members", "Separate them with commas."];
 /// The fields for a new password and for its repetition.
 pub(super) const PASSWORD_FIELDS: [&str; 2] = ["key.password", "repeated"];
+/// A cancelled plan comes back without its password, and with this field.
+pub(super) const HAD_PASSWORD: &str = "had_password";
 
 /// The fields of a key: one for the typed value, and one for the value that the form has shown.
 pub(super) fn field_names(key: &str) -> [String; 2] {
@@ -57,7 +59,7 @@ pub(super) fn form(visit: &Visit<'_>, record: &Record, action: Action) -> Markup
             (hidden("kind", record.kind.name()))
             (hidden(ASKS_FIRST, if is_share { ALWAYS } else { "1" }))
             @if !is_new { (hidden("name", &record.name)) }
-            fieldset disabled[!visit.may_change()] {
+            fieldset disabled[!visit.is_administrator()] {
                 @if is_share {
                     @for (place, group) in GROUPS.iter().enumerate() { (key_group(record, group, place == 0, refused)) }
                 } @else {
@@ -65,11 +67,11 @@ pub(super) fn form(visit: &Visit<'_>, record: &Record, action: Action) -> Markup
                         @if is_new {
                             label { span { "Name" } input name="name" value=(refused.map_or("", |form| form.get("name"))) required; }
                         }
-                        @for [key, label, help] in of_account.iter().filter(|[key, ..]| visit.may_change() || *key != "password") { (Field { key, label, help, default: "", is_new }.input(record, refused)) }
+                        @for [key, label, help] in of_account.iter().filter(|[key, ..]| visit.is_administrator() || *key != "password") { (Field { key, label, help, default: "", is_new }.input(record, refused)) }
                     }
                 }
             }
-            @if visit.may_change() { button.main { (submit) } }
+            @if visit.is_administrator() { button.main { (submit) } }
         }
     }
 }
@@ -133,6 +135,9 @@ impl Field<'_> {
         let present = shown_value(record, key, of_type);
         // An untouched field gets the present value, or a second try would undo another's change.
         let value = refused.and_then(|form| typed_value(form, key)).unwrap_or(&present);
+        // After a refusal the administrator has been told of each conflict, but not after Cancel.
+        let cancelled = refused.filter(|form| form.find(CANCEL).is_some() && typed_value(form, key).is_some());
+        let seen = cancelled.map_or(present.as_str(), |form| form.get(&former));
         let label = html! { span { (self.label) " " code { (key) } } };
         let default = match self.default {
             "true" => "on",
@@ -148,7 +153,7 @@ impl Field<'_> {
             }
         };
         html! {
-            (hidden(&former, &present))
+            (hidden(&former, seen))
             @if let Type::Flag(_) = of_type {
                 (hidden(&name, "false"))
                 label.flag { input type="checkbox" name=(name) value="true" checked[value == "true"]; (label) (help) }
@@ -162,8 +167,9 @@ impl Field<'_> {
                     (help)
                 }
             } @else if of_type == Type::Password {
-                // A page must not contain a password. Without one, the next Save would drop the change.
-                @if refused.is_some_and(|form| !form.get(&name).is_empty()) {
+                // The page cannot show the typed password again, so it requires it. Otherwise the
+                // next Save would skip it.
+                @if refused.is_some_and(|form| !form.get(&name).is_empty() || form.find(HAD_PASSWORD).is_some()) {
                     (password_inputs("Type the new password once more", true))
                 } @else {
                     (password_inputs(self.label, self.is_new))

@@ -62,7 +62,7 @@ pub(super) async fn page(visit: &Visit<'_>, kind: Kind) -> Result<Markup, Status
     Ok(html! {
         h1 { (text(name)) }
         (content)
-        @if visit.may_change() {
+        @if visit.is_administrator() {
             h2 { "Remove" }
             (visit.button(&format!("Remove this {}", kind.name()), Action::Remove, &fields))
         }
@@ -89,7 +89,7 @@ async fn share_sections(visit: &Visit<'_>, share: &Record) -> Markup {
 /// The help desk's form. An administrator has these fields in the user's whole form.
 fn password_reset(visit: &Visit<'_>, user: &str) -> Markup {
     html! {
-        @if visit.may(Action::ResetPassword) && !visit.may_change() {
+        @if visit.may(Action::ResetPassword) && !visit.is_administrator() {
             h2 { "Forgotten password" }
             p { "The user can then choose their own at " (link("/password", "/password")) "." }
             form.record method="post" {
@@ -153,7 +153,7 @@ async fn list(visit: &Visit<'_>, kind: Kind) -> Result<Markup, Status> {
     let listing = Listing { columns, noun: kind.name(), search: &[("find", "Text in any column")] };
     Ok(html! {
         h1 { (title) }
-        @if visit.may_change() {
+        @if visit.is_administrator() {
             details.add open[visit.refused.is_some()] {
                 summary { "Add a " (kind.name()) }
                 @if kind == Kind::Share { (new_share::form(visit).await?) } @else { (form(visit, &Record::new(kind, ""), Action::Add)) }
