@@ -3,15 +3,16 @@
 //!
 //! | modules | job |
 //! | --- | --- |
-//! | `shares`, `list`, `slot` | keep the list of shares |
-//! | `polling`, `supervisor`, `answer`, `verdict` | serve a share only while its folder is the one that the other nodes have |
+//! | `shares`, `list`, `slot`, `inner` | keep the list of shares, also of those inside another |
+//! | `folder`, `overlaps`, `permissions` | find what keeps this node from serving a folder |
+//! | `volume_hooks` | give each volume the table's locks and promises |
+//! | `members`, `polling`, `supervisor`, `answer`, `verdict` | serve a share only while its folder is the one that the other nodes have |
 //! | `outage`, `rounds`, `fencing` | notice storage that hangs, and follow a fence |
 //! | `notices`, `doubts` | act on the table's orders, and on what a lost node has left |
-//! | `upkeep`, `snapshots` | the regular work |
-//! | `near`, `console`, `find` | answer operators and other nodes |
+//! | `upkeep`, `pace`, `snapshots` | the regular work |
+//! | `queries`, `console`, `find`, `users` | answer operators and other nodes |
 
 mod answer;
-mod cluster;
 mod console;
 mod doubts;
 mod fencing;
@@ -20,13 +21,13 @@ pub(crate) mod folder;
 mod inner;
 mod list;
 mod members;
-mod near;
 mod notices;
 mod outage;
 mod overlaps;
 mod pace;
 mod permissions;
 mod polling;
+mod queries;
 mod rounds;
 mod shares;
 pub(crate) mod slot;
@@ -35,6 +36,7 @@ mod supervisor;
 mod upkeep;
 mod users;
 mod verdict;
+mod volume_hooks;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -69,7 +71,7 @@ impl Shares {
         users: Users,
         service: watch::Receiver<Option<Arc<Service>>>,
     ) -> BoxFuture<'_, ()> {
-        let cluster = cluster::NodeCluster::new(self, service.clone());
+        let cluster = volume_hooks::NodeCluster::new(self, service.clone());
         self.running.get_or_init(|| Running {
             node: near.node().to_string(),
             near: near.clone(),

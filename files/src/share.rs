@@ -4,9 +4,9 @@
 pub(crate) mod extended;
 mod folders;
 mod homes;
+mod quota;
 pub mod samba;
 pub(crate) mod security;
-mod space;
 mod usage;
 mod version;
 mod view;
@@ -40,7 +40,7 @@ pub struct Share {
     /// Each write to the volume holds it for reading, so that a snapshot can wait for those under way.
     pub(crate) writing: Arc<tokio::sync::RwLock<()>>,
     pub(crate) readers: Arc<Readers>,
-    pub(crate) bundles: Arc<space::Bundles>,
+    pub(crate) bundles: Arc<quota::Bundles>,
     withdrawn: AtomicBool,
     generation: u64,
     /// The share whose volume it uses, if it has none of its own.

@@ -32,14 +32,14 @@ use tokio::sync::{Semaphore, watch};
 use tokio_util::task::TaskTracker;
 
 pub use self::calls::LateChange;
-pub use self::creating::Departure;
 pub(crate) use self::creating::{EarlierLookup, Maker};
 use self::fencing::Fencing;
 pub(crate) use self::intents::{NamesMark, open_at};
 pub(crate) use self::locks::Lock;
 pub use self::own_node::OwnNode;
 pub use self::sessions::{NfsListener, NfsNotice};
-pub(crate) use self::unrecorded::{Ungranted, Unrecorded};
+pub use self::stranded::Departure;
+pub(crate) use self::unrecorded::{NeedsNoGrant, Unrecorded};
 pub use self::unstored::FenceOrders;
 use crate::base::budget::TableBudget;
 use crate::base::settings::Settings;

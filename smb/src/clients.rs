@@ -73,7 +73,7 @@ impl Clients {
     pub fn open_files(&self, after: u64) -> impl Iterator<Item = pb::OpenFileEntry> + use<> {
         let mut opens = Vec::new();
         for session in self.all() {
-            let later = session.opens().into_iter().filter(|open| open.id.get() > after && !open.is_for_attributes());
+            let later = session.opens().into_iter().filter(|open| open.id.get() > after && !open.has_local_id());
             opens.extend(later.map(|open| (open, Arc::clone(&session))));
         }
         opens.sort_unstable_by_key(|(open, _)| open.id);

@@ -1,4 +1,5 @@
-//! The settings of a share, and who may use it.
+//! The settings of a share and of the whole server, and who may use a share. A new key of a share
+//! becomes a field of [`ShareSpec`].
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};

@@ -1,5 +1,5 @@
 //! The settings of a share with Unix permissions, the identity with which a user acts on it, and
-//! the Unix ids of SIDs.
+//! the types for Unix ids and their changes.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The settings of all shares of a node. A request needs them where several shares have one volume.
+//! The settings of all shares of a node, and the source from which they come. A request needs them
+//! where several shares have one volume.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;

@@ -113,7 +113,7 @@ impl Share {
                 // Steps 2 and 3. `resolve` calls `authorize`, because a new file needs its ACL at once.
                 let (Some(target), _descriptors) = resolve::resolve(caller, self, wanted, maker).await? else { continue };
                 let is_synced = self.sync_before_grant(caller, wanted, &target).await?;
-                obstacles.clear_before_grant(caller, &target).await?;
+                obstacles.note_target(caller, &target).await?;
 
                 // Step 4.
                 let decision = grant::grant(caller, self, wanted, &target, mark).await;

@@ -17,6 +17,7 @@ mod read;
 mod rename;
 pub(crate) mod rename_stream;
 mod security;
+mod size;
 mod special;
 mod stored;
 mod unix;
@@ -46,7 +47,7 @@ use crate::base::notify::Watch;
 use crate::base::{AccessMask, Cost, CreateOptions, FileError, Result, Stat};
 use crate::share::Share;
 use crate::table::unstored::TrackedOpen;
-use crate::table::{Ungranted, Unrecorded};
+use crate::table::{NeedsNoGrant, Unrecorded};
 
 /// A special file as its open has last seen it.
 #[derive(Debug)]
@@ -192,8 +193,8 @@ impl Open {
         self.handle.kind()
     }
 
-    /// True if it only looks at attributes, so that its id is one of this node.
-    pub fn is_for_attributes(&self) -> bool {
+    /// True if it has needed no grant, so that its id is one of this node.
+    pub fn has_local_id(&self) -> bool {
         self.ungranted().is_some()
     }
 
@@ -351,8 +352,8 @@ impl Open {
     }
 
     /// Marks the open as one that needs no grant, so that the table does not have it yet.
-    pub(crate) fn without_grant(self) -> Open {
-        let ungranted = Ungranted {
+    pub(crate) fn needing_no_grant(self) -> Open {
+        let ungranted = NeedsNoGrant {
             handle: Arc::clone(&self.handle),
             access: self.access,
             options: self.options,
@@ -360,12 +361,12 @@ impl Open {
             closed: self.closed.clone(),
             table_id: OnceCell::new(),
         };
-        Open { unrecorded: Some(Unrecorded::Ungranted(Arc::new(ungranted))), ..self }
+        Open { unrecorded: Some(Unrecorded::NeedsNoGrant(Arc::new(ungranted))), ..self }
     }
 
-    pub(crate) fn ungranted(&self) -> Option<&Arc<Ungranted>> {
+    pub(crate) fn ungranted(&self) -> Option<&Arc<NeedsNoGrant>> {
         match &self.unrecorded {
-            Some(Unrecorded::Ungranted(ungranted)) => Some(ungranted),
+            Some(Unrecorded::NeedsNoGrant(ungranted)) => Some(ungranted),
             Some(Unrecorded::Early) | None => None,
         }
     }

@@ -17,11 +17,11 @@ use tenure_sdk::Admin;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::cluster::NodeCluster;
 use super::folder::{Folder, Probes};
 use super::members::{Member, Members};
 use super::slot::State;
 use super::verdict::{self, Relation, Verdict};
+use super::volume_hooks::NodeCluster;
 use super::{Shares, Slot, inner, overlaps, permissions};
 use crate::share::Share;
 

@@ -6,7 +6,7 @@ use policy::{ShareSpec, is_variable};
 use rpc::proto::v1 as pb;
 use storage::{Handle, Kind, Name, Quota, SmbPath, Volume};
 
-use super::space::Sizes;
+use super::quota::Sizes;
 use super::{Share, possible_tops, top};
 use crate::base::Cost;
 use crate::base::registration::Concern;

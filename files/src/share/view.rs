@@ -1,4 +1,5 @@
-//! The part of a volume that one tree connect shows: a folder inside another share, a user's home, and the names that are vetoed.
+//! Connects a client to a share. Its view is the part of the volume that it sees: a folder inside
+//! another share or a user's home, without the names that are vetoed.
 
 use std::sync::Arc;
 

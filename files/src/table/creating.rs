@@ -14,26 +14,10 @@ use parking_lot::Mutex;
 use storage::{JustOpened, SmbPath};
 use tenure_sdk::StandingIntent;
 use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use super::{NamesMark, Service};
+use super::{Departure, NamesMark, Service};
 use crate::base::{Error, Result};
-
-/// Tells a request that its client moves to another node.
-#[derive(Debug, Clone)]
-pub struct Departure {
-    /// Cancelled before the node gives up the address that the request has come to.
-    pub of_address: CancellationToken,
-    /// Cancelled once the node has let the client go.
-    pub of_client: CancellationToken,
-}
-
-impl Departure {
-    pub(crate) fn has_begun(&self) -> bool {
-        self.of_address.is_cancelled() || self.of_client.is_cancelled()
-    }
-}
 
 /// How long an intent stands after its last use. If the node is lost meanwhile, the folder's leases break.
 const KEPT_FOR: Duration = Duration::from_secs(1);

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lease::{Command, FileKey};
+use lease::{Command, FileKey, IntentCommand, OpenId, SessionId};
 use tokio::time::sleep;
 
 use super::Service;
+use crate::base::error::Result;
 
-/// How long a client waits for such a deletion, and how often the service looks.
+/// How long a client waits for a deletion that the table has ordered, and how often the service looks.
 const DELETION_AWAITED: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(2));
 
 impl Service {
@@ -59,5 +60,11 @@ impl Service {
         }
         let node = self.attachment.borrow().as_ref()?.node;
         self.near.deletes(node, file).await
+    }
+
+    /// Clears FILE_DELETE_ON_CLOSE on an open that the client will not get, so the file stays.
+    pub(crate) async fn keep_at_close(&self, session: SessionId, open: OpenId) -> Result<()> {
+        self.table.begin_intent_command(&IntentCommand::KeepAtClose { session, open })?.finish().await?;
+        Ok(())
     }
 }

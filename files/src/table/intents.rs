@@ -1,15 +1,16 @@
-//! Follows the table's intents: whether names have changed, and where a renamed file is now.
+//! Follows the table's intents: whether names have changed, and where a renamed file is now. It opens
+//! such a file by the paths that the table has.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
-use lease::{FileKey, IntentCommand, IntentCounts, OpenId, RequestId, SessionId};
+use lease::{FileKey, IntentCounts, RequestId};
 use storage::Error::{AccessDenied, InvalidName, NotDirectory, NotFound, PathNotFound};
 use storage::{Handle, SmbPath, Volume};
 use tokio::sync::watch;
 
 use super::Service;
-use crate::base::{Cost, Result, work};
+use crate::base::{Cost, work};
 
 /// How often it looks for a file that other clients keep renaming.
 const SEARCHES_MAX: usize = 8;
@@ -39,12 +40,6 @@ impl Service {
         // Another node's table may be ahead of this node's.
         let attached = self.attachment.borrow().as_ref().map(|attached| attached.node);
         attached != Some(self.near.node()) || self.names_mark().0 != before
-    }
-
-    /// Clears FILE_DELETE_ON_CLOSE on an open that the client will not get, so the file stays.
-    pub(crate) async fn keep_at_close(&self, session: SessionId, open: OpenId) -> Result<()> {
-        self.table.begin_intent_command(&IntentCommand::KeepAtClose { session, open })?.finish().await?;
-        Ok(())
     }
 
     /// The paths at which the storage may have an open file, after every rename that any node has begun. None without a quorum.

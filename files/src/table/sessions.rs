@@ -1,5 +1,5 @@
-//! The sessions and connections of clients in the lease table, the notices for them, and their
-//! answers to breaks.
+//! The sessions and connections of clients in the lease table: who pays for them, the notices for
+//! them, and their answers to breaks.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -34,12 +34,12 @@ pub(crate) enum Unrecorded {
     ///
     /// The service records it when it lasts, when more is done through it, or when it has to keep
     /// its file from a deletion or its folder from a rename.
-    Ungranted(Arc<Ungranted>),
+    NeedsNoGrant(Arc<NeedsNoGrant>),
 }
 
 /// What the table has to learn of an open that needed no grant.
 #[derive(Debug)]
-pub(crate) struct Ungranted {
+pub(crate) struct NeedsNoGrant {
     pub(crate) handle: Arc<Handle>,
     pub(crate) access: AccessMask,
     pub(crate) options: CreateOptions,
@@ -60,7 +60,7 @@ pub(super) struct Looks {
 
 #[derive(Debug, Clone)]
 struct Look {
-    open: Weak<Ungranted>,
+    open: Weak<NeedsNoGrant>,
     session: SessionId,
     since: Instant,
 }
@@ -81,7 +81,7 @@ impl Service {
     }
 
     /// Looks after an open that the table does not know.
-    pub(crate) fn add_look(self: &Arc<Self>, session: SessionId, id: OpenId, open: &Arc<Ungranted>) {
+    pub(crate) fn add_look(self: &Arc<Self>, session: SessionId, id: OpenId, open: &Arc<NeedsNoGrant>) {
         let look = Look { open: Arc::downgrade(open), session, since: Instant::now() };
         self.looks.opens.lock().insert((open.handle.key(), id), look);
         if !self.looks.followed.swap(true, Ordering::Relaxed) {
@@ -141,11 +141,11 @@ impl Service {
             Unrecorded::Early if self.table.record_now(id).await? => Ok(id),
             // The record may have failed, and only the table knows.
             Unrecorded::Early => self.confirm(session, id).await.map(|()| id),
-            Unrecorded::Ungranted(open) => self.record_ungranted(session, open).await,
+            Unrecorded::NeedsNoGrant(open) => self.record_ungranted(session, open).await,
         }
     }
 
-    async fn record_ungranted(&self, session: SessionId, open: &Ungranted) -> Result<OpenId> {
+    async fn record_ungranted(&self, session: SessionId, open: &NeedsNoGrant) -> Result<OpenId> {
         let file = open.handle.key();
         let mut parent = Some(open.handle.parent());
         if !open.table_id.initialized() {
@@ -181,7 +181,7 @@ impl Service {
     }
 
     /// Forgets a closed open. Returns the table's id, if the table has the open.
-    pub(crate) fn end_look(&self, id: OpenId, open: &Ungranted) -> Option<OpenId> {
+    pub(crate) fn end_look(&self, id: OpenId, open: &NeedsNoGrant) -> Option<OpenId> {
         self.looks.opens.lock().remove(&(open.handle.key(), id));
         open.table_id.get().copied()
     }

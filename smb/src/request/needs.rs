@@ -32,7 +32,7 @@ impl Context {
             hides_empty_streams: is_mac,
             sends_mode_with_acl: is_mac,
             renames_busy_folders: is_mac,
-            // The source of macOS 12 shows that.
+            // By its source, macOS 12 sends no share mode with a reconnect.
             reconnects_without_share_mode: is_mac,
             repeats_unflagged: self.is_of_returned_client() && self.client_repeats_requests(),
             reuses_lookups: false,

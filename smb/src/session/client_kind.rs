@@ -1,4 +1,5 @@
 //! Recognises the kind of a client, and decides how that kind sees symbolic links (docs/links.md).
+//! `request/needs.rs` and `handler/create/check.rs` have what else depends on the kind.
 //!
 //! SMB has no field that names a client's software. The create contexts tell the kinds apart.
 

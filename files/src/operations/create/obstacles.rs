@@ -36,9 +36,9 @@ impl Obstacles {
         }
     }
 
-    /// Waits for the opens that would be in the way although the table grants this one. Fails if
-    /// the request need not go on.
-    pub(super) async fn clear_before_grant(&mut self, caller: &mut Caller<'_>, target: &Target) -> Result<()> {
+    /// Remembers this round's file, and waits for the opens of NFS 3 if the request may delete it.
+    /// Fails if the client has moved to another node.
+    pub(super) async fn note_target(&mut self, caller: &mut Caller<'_>, target: &Target) -> Result<()> {
         let file = target.handle.key();
         if target.made {
             caller.note_made();

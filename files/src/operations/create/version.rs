@@ -38,7 +38,7 @@ impl Share {
         let find = move || find(&live, &token, needs, &wanted, seconds, &resolve);
         let ((share, handle, stat, rights), _descriptors) = caller.run_opening(self, Cost::Long, find).await?;
         let mut open =
-            Open::new(caller.service.next_look(), &Arc::new(share), Arc::new(handle), rights.granted, options).without_grant();
+            Open::new(caller.service.next_look(), &Arc::new(share), Arc::new(handle), rights.granted, options).needing_no_grant();
         open.key.file = open.share.shown_id(caller, &open.handle).await?;
         if open.counts_as_absent(needs.hides_empty_streams, stat.size) {
             return Err(NotFound.into());

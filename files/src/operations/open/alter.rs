@@ -1,5 +1,5 @@
 //! Lets a change of a file's size or attributes happen once, although its client repeats the
-//! request (docs/intents.md).
+//! request. It also finds out whether a lost node has made such a change (docs/intents.md).
 
 use std::hash::{Hash as _, Hasher as _};
 use std::sync::Arc;

@@ -9,7 +9,7 @@ use tenure_boxed::boxed;
 
 use super::{AppleStream, Open};
 use crate::base::{Cost, CreateOptions, Error, Result};
-use crate::operations::names::{Entry, Retry};
+use crate::operations::names::{By, Entry, Retry};
 use crate::operations::{Caller, Progress, recycle};
 
 impl Open {
@@ -67,7 +67,7 @@ impl Open {
             tracked.is_closing.store(false, Ordering::SeqCst);
         }
         let (share, handle, deletes) = (Arc::clone(&self.share), Arc::clone(&self.handle), self.deletes() || self.has_removed);
-        let only_looked = !deletes && (self.is_for_attributes() || is_deferred);
+        let only_looked = !deletes && (self.has_local_id() || is_deferred);
         drop(self);
         let check = handle.may_fail_at_close() && !deletes;
         // The client may count on the space of a deleted file. A remote mount also keeps a hidden name for it until it is closed.
@@ -95,7 +95,7 @@ impl Open {
     /// An open of a folder may forbid renames into it, and the table recalls no promise for that.
     fn may_defer_close(&self) -> bool {
         let has_changed = self.has_locked.load(Ordering::Relaxed) || self.deletes();
-        !has_changed && !self.guards_folder && !self.is_for_attributes() && !self.is_stream()
+        !has_changed && !self.guards_folder && !self.has_local_id() && !self.is_stream()
     }
 
     /// True if the name by which it was opened is to go with it.
@@ -274,6 +274,21 @@ impl Open {
                 Err(error)
             }
         }
+    }
+
+    /// Deletes the symbolic link that the client has opened, if it has asked for that.
+    async fn delete_link(&self, caller: &mut Caller<'_>) -> Result<()> {
+        let Some((path, true)) = self.link.lock().take() else { return Ok(()) };
+        self.require_writable(caller)?;
+        let (actor, volume) = (self.share.actor(&caller.token)?, self.share.volume.clone());
+        let find = move || {
+            let link = volume.open_symlink(&path)?;
+            let is_allowed = actor.is_some_and(|actor| actor.may_unlink(&link.above, link.owners.0));
+            if is_allowed { Ok(link) } else { Err(storage::Error::AccessDenied) }
+        };
+        let entry = Entry::Special(Arc::new(caller.run(&self.share, Cost::Long, find).await?));
+        let name = entry.named().link();
+        self.share.remove_entry(caller, By::Smb, entry, name).await
     }
 }
 

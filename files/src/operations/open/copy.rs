@@ -1,5 +1,4 @@
-//! Copies data from one open to another on the server, and seeks and allocates for NFS 4.2 (RFC
-//! 7862). Unlike those of SMB, these operations hold for a file that is not marked sparse.
+//! Copies data from one open to another on the server.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -176,23 +175,6 @@ impl Open {
             self.share.changes.tell(&[Event::written(&self.handle)]);
         }
         Ok(copied)
-    }
-
-    /// The start of the next hole or data from an offset on, and the file's size. None if there is none before the end.
-    #[boxed]
-    pub async fn seek(&self, caller: &mut Caller<'_>, offset: u64, for_hole: bool) -> Result<Option<(u64, u64)>> {
-        self.ask(caller, &Operation::Read { range: None }).await?;
-        Ok(self.run(caller, Cost::Long, move |handle| handle.seek(offset, for_hole)).await?)
-    }
-
-    /// Reserves the space of a range, and extends the file to its end.
-    #[boxed]
-    pub async fn reserve(&self, caller: &mut Caller<'_>, offset: u64, length: u64) -> Result<()> {
-        self.require(AccessMask::WRITE_DATA)?;
-        let (operation, mark) = (Operation::Write { range: Some(ByteRange::new(offset, length)) }, self.handle.sync_mark());
-        self.change(caller, &operation, move |handle| handle.reserve(offset, length)).await?;
-        self.share.changes.tell(&[Event::written(&self.handle)]);
-        self.store_for_nfs(caller, mark).await
     }
 
     /// Copies the start of a range of another open, as far as that file reaches. Returns the number of bytes.

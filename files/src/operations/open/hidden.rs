@@ -1,4 +1,5 @@
-//! The entries of a folder that a client does not see: vetoed and unreadable files, and links to what it cannot reach.
+//! The entries of a folder that a client does not see: vetoed and unreadable files, and links to
+//! what it cannot reach. The vetoed ones go when their folder is deleted.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -12,7 +13,6 @@ use super::Open;
 use crate::base::notify::Notification;
 use crate::base::{AccessMask, ChangeAction, Cost, Result};
 use crate::operations::Caller;
-use crate::operations::names::{By, Entry};
 use crate::operations::special::reparse_tag;
 use crate::share::Share;
 
@@ -114,20 +114,5 @@ impl Open {
             Ok((!shown.is_empty()).then_some(Notification::Changes(shown)))
         };
         Ok(self.run(caller, Cost::Long, filter).await?)
-    }
-
-    /// Deletes the symbolic link that the client has opened, if it has asked for that.
-    pub(super) async fn delete_link(&self, caller: &mut Caller<'_>) -> Result<()> {
-        let Some((path, true)) = self.link.lock().take() else { return Ok(()) };
-        self.require_writable(caller)?;
-        let (actor, volume) = (self.share.actor(&caller.token)?, self.share.volume.clone());
-        let find = move || {
-            let link = volume.open_symlink(&path)?;
-            let is_allowed = actor.is_some_and(|actor| actor.may_unlink(&link.above, link.owners.0));
-            if is_allowed { Ok(link) } else { Err(storage::Error::AccessDenied) }
-        };
-        let entry = Entry::Special(Arc::new(caller.run(&self.share, Cost::Long, find).await?));
-        let name = entry.named().link();
-        self.share.remove_entry(caller, By::Smb, entry, name).await
     }
 }

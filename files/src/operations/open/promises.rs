@@ -17,7 +17,7 @@ impl Open {
         let file = self.key.clone();
         let name = self.handle.table_path();
         // Another client of this node may have marked the file for deletion at the same moment. The
-        // client has its answer by then, so only the log shows a failure.
+        // client has its answer by then, so a failure is only a warning.
         let delete = async move { Box::pin(service.delete(&share, file, &name)).await.unwrap_or_default() };
         caller.service.defer_close(caller.session, self.id, &under, delete)
     }

@@ -1,4 +1,4 @@
-//! Reads data (MS-FSA 2.1.5.3), and finds the ranges that hold any (MS-FSA 2.1.5.10.23).
+//! Reads data (MS-FSA 2.1.5.3), and finds the ranges that hold any (2.1.5.10.23, and SEEK of NFS).
 
 use lease::{ByteRange, Operation};
 use tenure_boxed::boxed;
@@ -77,6 +77,13 @@ impl Open {
         let end = end_of(from, length)?;
         self.ask(caller, &Operation::Read { range: None }).await?;
         Ok(self.run(caller, Cost::Long, move |handle| handle.allocated_ranges(from, end, count_max)).await?)
+    }
+
+    /// The start of the next hole or data from an offset on, and the file's size. None if there is none before the end.
+    #[boxed]
+    pub async fn seek(&self, caller: &mut Caller<'_>, offset: u64, for_hole: bool) -> Result<Option<(u64, u64)>> {
+        self.ask(caller, &Operation::Read { range: None }).await?;
+        Ok(self.run(caller, Cost::Long, move |handle| handle.seek(offset, for_hole)).await?)
     }
 }
 

@@ -26,7 +26,7 @@ impl SeenSpecial {
 
 impl Open {
     pub(crate) fn of_special(self, special: Special, stat: Stat) -> Open {
-        Open { special: Some(Box::new(SeenSpecial::new(special, stat).into())), ..self.without_grant() }
+        Open { special: Some(Box::new(SeenSpecial::new(special, stat).into())), ..self.needing_no_grant() }
     }
 
     pub(super) fn special(&self) -> Option<Arc<Special>> {

@@ -1,8 +1,7 @@
-//! Writes data (MS-FSA 2.1.5.4) or zeroes (2.1.5.10.39), sets the end and the allocation size of a
-//! file (2.1.5.15.5, 2.1.5.15.1), and flushes it to disk (2.1.5.7).
+//! Writes data (MS-FSA 2.1.5.4) or zeroes (2.1.5.10.39), and flushes them to disk (2.1.5.7).
 
 use bytes::Bytes;
-use lease::{Aspect, ByteRange, Operation};
+use lease::{ByteRange, Operation};
 use storage::{Attributes, Handle, Kind, Stat};
 use tenure_boxed::boxed;
 
@@ -18,8 +17,6 @@ pub const FILE_BYTES_MAX: u64 = (1 << 48) - (64 << 10);
 /// size gets DISK_FULL, and a larger one INVALID_PARAMETER (smb2.rw.invalid). Sparse files are
 /// exempt.
 const SMALL_VOLUME_FILE_BYTES_MAX: u64 = (1 << 44) - (64 << 10);
-/// What the host keeps for a file comes in pieces of so many bytes, as far as locks are concerned.
-const UNIT_BYTES: u64 = 4096;
 
 /// Where a write goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -176,44 +173,6 @@ impl Open {
         if let Some((tracked, changes)) = covered {
             tracked.note_synced(changes);
         }
-        Ok(())
-    }
-
-    /// Cuts the file off, or extends it with zeroes.
-    #[boxed]
-    pub async fn set_end(&self, caller: &mut Caller<'_>, bytes: u64) -> Result<()> {
-        if self.is_finder_info() {
-            return self.keep_info_length(bytes);
-        }
-        if self.is_always_sparse() {
-            return self.resize(caller, bytes, Handle::set_len).await;
-        }
-        self.resize(caller, bytes, |handle, bytes| check_end(handle, bytes).and_then(|()| handle.set_len(bytes))).await
-    }
-
-    /// Reserves space for the file. The space is rounded up to whole units, and less than the size cuts the file off.
-    #[boxed]
-    pub async fn set_allocation(&self, caller: &mut Caller<'_>, bytes: u64) -> Result<()> {
-        if self.is_finder_info() {
-            return self.keep_info_length(0);
-        }
-        self.resize(caller, bytes, |handle, bytes| handle.allocate(bytes.next_multiple_of(UNIT_BYTES))).await
-    }
-
-    pub(super) async fn resize(
-        &self,
-        caller: &mut Caller<'_>,
-        bytes: u64,
-        change: fn(&Handle, u64) -> storage::Result<()>,
-    ) -> Result<()> {
-        self.require(AccessMask::WRITE_DATA)?;
-        self.require_kind(Kind::File)?;
-        if bytes > FILE_BYTES_MAX {
-            return Err(storage::Error::InvalidParameter.into());
-        }
-        let operation = Operation::Resize { allocation: Some(bytes.next_multiple_of(UNIT_BYTES)) };
-        self.alter(caller, &operation, Aspect::Size(bytes), Box::new(move |handle| change(handle, bytes))).await?;
-        self.share.changes.tell(&[Event::written(&self.handle)]);
         Ok(())
     }
 }

@@ -1,4 +1,5 @@
-//! The delegations of NFS clients, and the locks that they wait for.
+//! The delegations of NFS clients: their grants and recalls, the stamps that reveal a change by the
+//! host meanwhile, and the locks that their clients wait for.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

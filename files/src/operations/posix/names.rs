@@ -163,6 +163,13 @@ impl Inode {
         }
     }
 
+    /// Like [`rename_name`](Inode::rename_name), for this very entry.
+    #[boxed]
+    pub async fn rename(&self, caller: &mut Caller<'_>, folder: &Inode, name: Name) -> Result<bool> {
+        let replaced = folder.look_for(caller, &name).await?;
+        self.rename_over(caller, (folder, name), replaced).await
+    }
+
     async fn rename_over(&self, caller: &mut Caller<'_>, (folder, name): (&Inode, Name), replaced: Option<Inode>) -> Result<bool> {
         self.check_writable(&caller.token)?;
         if replaced.as_ref().is_some_and(|replaced| replaced.id() == self.id()) {

@@ -1,4 +1,5 @@
-//! Serves a share until its folder is no longer the right one, or until the cluster fences this node.
+//! Serves a share until its folder is no longer the right one, or until the cluster fences this
+//! node. Before that it checks for a lost write cache, and migrates the volume's formats.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! The permissions of the folders that a node makes by itself: users' folders and recycle bins. Each function blocks.
+//! The folders that a node makes by itself, which are homes and recycle bins: their permissions, and
+//! who may use a bin. Each function blocks.
 
 use identity::Token;
 use identity::sid::{ADMINISTRATORS, NETWORK};

@@ -57,7 +57,7 @@ pub(crate) async fn open(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &W
 pub(crate) fn unrecorded(caller: &Caller<'_>, share: &Arc<Share>, wanted: &Wanted, target: &Target) -> Open {
     let mut open = Open::new(caller.service.next_look(), share, Arc::clone(&target.handle), target.rights.granted, wanted.options);
     open.linked = target.linked;
-    open.without_grant().with_reader(target.reader.clone())
+    open.needing_no_grant().with_reader(target.reader.clone())
 }
 
 /// Gives such an open to its client. The service records it if it lasts.

@@ -68,8 +68,6 @@ impl Volume {
 }
 
 /// Tells the node's own files from those of the host's users.
-///
-/// It tells the files of the node's own user from those of the host's other users.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NodeUser {
     uid: u32,

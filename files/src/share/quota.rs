@@ -1,4 +1,5 @@
-//! Gives a share's folder the quota of its key `size`, and checks that the node can read quotas.
+//! Gives a share's folder the quota of its key `size`, checks that the node can read quotas, and
+//! counts Time Machine's disk images where the storage keeps no total.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
