@@ -23,6 +23,6 @@ pub(crate) mod work;
 
 pub(crate) use self::error::{Error, Result};
 pub(crate) use self::notify::Event;
-pub(crate) use self::origin::Origin;
+pub(crate) use self::origin::{Departure, Origin};
 pub(crate) use self::terms::*;
 pub(crate) use self::work::Cost;

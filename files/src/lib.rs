@@ -32,7 +32,7 @@ mod table;
 pub use self::base::budget;
 pub use self::base::error::{Error, Result};
 pub use self::base::notify::{Notification, Watch};
-pub use self::base::origin::Origin;
+pub use self::base::origin::{Departure, Origin};
 pub use self::base::rate::Rates;
 pub use self::base::settings::ShareSource;
 pub use self::base::terms::*;
@@ -57,5 +57,4 @@ pub use policy::{
     UnixRules, UnknownOption, UnknownSecurity,
 };
 pub use storage::{NoRoom, SnapshotFolder, Threads, without_private_characters};
-pub use table::Departure;
 pub use tenure_sdk::waits;

@@ -38,7 +38,6 @@ pub(crate) use self::intents::{NamesMark, open_at};
 pub(crate) use self::locks::Lock;
 pub use self::own_node::OwnNode;
 pub use self::sessions::{NfsListener, NfsNotice};
-pub use self::stranded::Departure;
 pub(crate) use self::unrecorded::{NeedsNoGrant, Unrecorded};
 pub use self::unstored::FenceOrders;
 use crate::base::budget::TableBudget;

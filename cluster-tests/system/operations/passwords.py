@@ -41,7 +41,7 @@ def check_a_user_changes_her_own_password() -> None:
         has(cluster.smbclient("share", node=3, user=f"ann%{NEW}"), WORKS)
         has(cluster.smbclient("share", node=3, user="ann%secret"), NO_LOGON)
         logged(cluster.logs, "a user has changed their own password")
-        equal(cluster.json("change", "list"), history)
+        equal(cluster.json("change", "list", on=2), history)
         assert not Forms(cluster.host(3)).log_on("ann", NEW)
 
         guesser = Forms(cluster.host(3))
@@ -57,7 +57,7 @@ def check_the_help_desk_helps_and_gains_nothing() -> None:
         for user in (["ada", "groups=administrators"], ["hal", "groups=support"], ["vic", "groups=auditors"], ["ann"], ["rob"], ["toor", "uid=0", "--yes"], ["gone", "disabled=true"]):
             cluster.do("user", "add", *user)
         (folder := cluster.root / "build").mkdir()
-        cluster.do("share", "add", "build", "--path", folder, "admins=rob")
+        cluster.do("share", "add", "build", "--path", folder, "permissions=unix", "admins=rob")
         cluster.do("server", "set", "viewers=auditors")
         cluster.do("web", "enable")
         web.log_on("ada")

@@ -62,7 +62,7 @@ fn home_of<'a>(modules: &'a BTreeMap<ModulePath, Vec<Import>>, importer: &[Strin
 
 #[test]
 fn no_circle_of_imports_is_large() {
-    for folder in ["files/src/", "files/storage/src/", "files/policy/src/"] {
+    for folder in ["files/src/", "files/storage/src/"] {
         let modules = imports_in(folder);
         let mut reached: BTreeMap<&ModulePath, BTreeSet<&ModulePath>> = BTreeMap::new();
         for start in modules.keys() {

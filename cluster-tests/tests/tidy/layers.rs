@@ -44,7 +44,7 @@ const CONFINED: [(&str, &str, &[&str], &str); 12] = [
         &["serving/volume_hooks.rs"],
         "file work goes through `Share::run`, and leaves Raft its threads",
     ),
-    ("files/src/", "is_mac", &[], "the front end recognises clients, and passes their `Needs`"),
+    ("files/src/", "is_mac(", &[], "the front end recognises clients, and passes their `Needs`"),
     ("files/src/", "_linux", &[], "the front end recognises clients, and passes their `Needs`"),
     ("files/policy/", "Handle", &[], "the rules do no I/O"),
     ("smb/", "PoisonError", &[], "locks are those of parking_lot"),

@@ -1,10 +1,12 @@
-//! Where a request comes from, and the one check of whether a share lets it in.
+//! Where a request comes from, the one check of whether a share lets it in, and the signs that its
+//! client leaves for another node.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use identity::Token;
 use policy::{Protocol, ShareSpec};
+use tokio_util::sync::CancellationToken;
 
 use crate::base::budget::Client;
 
@@ -30,5 +32,20 @@ impl Origin {
     /// The front ends ask for each request, and the file service asks again on each way to a file.
     pub fn may_enter(&self, share: &ShareSpec, token: &Token) -> bool {
         share.lets_in_from(token, self.protocol, self.address)
+    }
+}
+
+/// Tells a request that its client moves to another node.
+#[derive(Debug, Clone)]
+pub struct Departure {
+    /// Cancelled before the node gives up the address that the request has come to.
+    pub of_address: CancellationToken,
+    /// Cancelled once the node has let the client go.
+    pub of_client: CancellationToken,
+}
+
+impl Departure {
+    pub(crate) fn has_begun(&self) -> bool {
+        self.of_address.is_cancelled() || self.of_client.is_cancelled()
     }
 }

@@ -23,9 +23,9 @@ pub use self::waiter::{Progress, SilentWaiter, TooManyWaiting, Waiter};
 use super::Open;
 use crate::base::budget::{self, Account, Charged, Client, Descriptors, Growth, Kept, ListingTurn, TableReservation};
 use crate::base::work::{ErasedValue, ErasedWork, downcast, erase, run_for};
-use crate::base::{Cost, Error, Origin, Result};
+use crate::base::{Cost, Departure, Error, Origin, Result};
 use crate::share::Share;
-use crate::table::{Departure, Service};
+use crate::table::Service;
 
 /// How long a parked request waits before the front end learns that it will take long. Most clients answer a break sooner.
 const LONG_WAIT_AFTER: Duration = Duration::from_millis(20);

@@ -16,8 +16,8 @@ use tenure_sdk::StandingIntent;
 use tokio::sync::watch;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use super::{Departure, NamesMark, Service};
-use crate::base::{Error, Result};
+use super::{NamesMark, Service};
+use crate::base::{Departure, Error, Result};
 
 /// How long an intent stands after its last use. If the node is lost meanwhile, the folder's leases break.
 const KEPT_FOR: Duration = Duration::from_secs(1);

@@ -5,25 +5,9 @@ use std::time::{Duration, Instant};
 use lease::{ConnectionId, CreateGuid, FailoverCommand, KeptOpen, OldHandle, OpenId, SessionId, ShareId, State};
 use tenure_boxed::boxed;
 use tenure_sdk::CallError;
-use tokio_util::sync::CancellationToken;
 
 use super::Service;
 use crate::base::Result;
-
-/// Tells a request that its client moves to another node.
-#[derive(Debug, Clone)]
-pub struct Departure {
-    /// Cancelled before the node gives up the address that the request has come to.
-    pub of_address: CancellationToken,
-    /// Cancelled once the node has let the client go.
-    pub of_client: CancellationToken,
-}
-
-impl Departure {
-    pub(crate) fn has_begun(&self) -> bool {
-        self.of_address.is_cancelled() || self.of_client.is_cancelled()
-    }
-}
 
 /// How often the service checks whether the table needs news of a returning client.
 const LOOK_EVERY: Duration = Duration::from_millis(500);

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use lease::{CreateGuid, Delegation, NfsRequest, RequestKey};
 use tokio_util::sync::CancellationToken;
 
-use crate::base::Origin;
 use crate::base::traffic::SessionTraffic;
+use crate::base::{Departure, Origin};
 use crate::operations::special::LinkView;
-use crate::table::Departure;
 
 /// The facts about one request. The service has them before it begins.
 #[derive(Debug, Default)]

@@ -11,8 +11,7 @@ use policy::{Descriptor, OwnerChange, UnixNumber, file};
 use storage::Error::{AccessDenied, DescriptorTooLarge};
 use storage::{Kind, NewFile, UnixChange, UnixRights};
 
-use crate::base::{Error, Result};
-use crate::operations::posix::FileType;
+use crate::base::{Error, FileType, Result};
 use crate::share::Share;
 use crate::share::security::unix::{Actor, stored};
 

@@ -100,7 +100,9 @@ async fn last_changes(visit: &Visit<'_>) -> Result<Vec<pb::PastChange>, Status> 
 pub(super) async fn last_author_of(visit: &Visit<'_>, record: &Record) -> Result<Option<String>, Status> {
     let start = format!("{record}:");
     let mut changes = last_changes(visit).await?;
-    changes.retain(|change| change.differences.iter().any(|difference| difference.starts_with(&start)));
+    // A difference reads "changed user 'ann': ...".
+    let is_of_record = |difference: &String| difference.split_once(' ').is_some_and(|(_, rest)| rest.starts_with(&start));
+    changes.retain(|change| change.differences.iter().any(is_of_record));
     Ok(changes.into_iter().max_by_key(|change| change.number).map(|change| change.who))
 }
 
