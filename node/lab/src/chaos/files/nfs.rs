@@ -99,7 +99,7 @@ impl Nfs {
             }
             // The slot of a new session may still wait for a reply to another request than the caller's.
             self.session.take_if(|_| is_new);
-            self.leave_node();
+            self.leave_node_with_session();
             backoff.wait().await;
         }
     }
@@ -122,7 +122,7 @@ impl Nfs {
         let (begun, patience) = (self.actor.now(), self.actor.patience);
         let Ok(Ok((status, results))) = timeout(patience, Box::pin(self.in_sequence(operations))).await else {
             self.actor.note_unanswered(begun, request.0, request.1);
-            self.leave_node();
+            self.leave_node_with_session();
             return Err(Failed::Unanswered);
         };
         let status = status_name(status);
@@ -137,8 +137,8 @@ impl Nfs {
         let Some(results) = results else {
             // A node that still works on the first try answers SEQUENCE with DELAY.
             self.session.take_if(|_| status != "DELAY");
-            if self.actor.route != Route::Pool {
-                self.leave_node();
+            if self.actor.route != Route::Pool && status != "BADSESSION" {
+                self.leave_node_with_session();
             }
             return Err(Failed::Unanswered);
         };

@@ -48,6 +48,14 @@ impl Nfs {
         }
     }
 
+    /// Ends the connection while a request has no answer. Like Linux, the client first repeats that
+    /// in its old session, because the next node could not tell it from a new request otherwise.
+    pub(super) fn leave_node_with_session(&mut self) {
+        let session = self.session;
+        self.leave_node();
+        self.session = session;
+    }
+
     /// Starts again as after a reboot, so that the next node ends the client's old sessions.
     pub(in super::super) fn reboot(&mut self) {
         (self.link, self.session, self.registration) = (None, None, None);
