@@ -76,6 +76,11 @@ def check_the_help_desk_helps_and_gains_nothing() -> None:
             web.visit(f"/users?name={user}")
             has(web.submit("Set the password", password=NEW, repeated=NEW), "Only an administrator can set")
 
+        cluster.do("share", "set", "build", "admins=Authenticated Users")
+        web.visit("/users?name=ann")
+        has(web.submit("Set the password", password="other", repeated="other"), "acts as root on a share")
+        cluster.do("share", "set", "build", "admins=rob")
+
         file = cluster.connect(3, "share", "rob").open("held", CREATE)
         web.follow("Open files")
         has(web.confirm("Close", "held"), "Closed")
@@ -133,6 +138,7 @@ def check_the_forms_keep_what_is_typed() -> None:
 
     def all_conflicts_are_named() -> None:
         web.follow("Users", "zoë")
+        has(web.submit("Save", gid="2000"), "The password stays as it was")
         cluster.do("user", "set", "zoë", "uid=2001", "gid=2002")
         has(web.submit("Save", uid="3001", gid="3002"), "uid to '2001', and gid to '2002'", "The last change of this user was by")
 

@@ -1,7 +1,7 @@
 //! The roles of the pages in the browser: administrators, the help desk and viewers.
 
-use identity::Sid;
 use identity::auth::Staff;
+use identity::{Sid, Token};
 use lease::Catalog;
 
 use super::accounts::{ADMINISTRATORS, group_sids};
@@ -54,12 +54,14 @@ impl Draft {
         if user.flag(key::DISABLED) || user.text("password_hash").is_none() {
             return refuse("is disabled or has never had one");
         }
-        let own: Vec<Sid> = group_sids(self, &user).into_iter().chain(user.parsed("sid")).collect();
+        // The token also has the groups that contain every user, such as Everyone.
+        let sid = user.parsed("sid").unwrap_or_else(|| Sid::of_name(&user.name));
+        let token = Token::of_user(sid, &group_sids(self, &user));
         let names_user = |record: &Record, list: &Key| {
-            record.list(list).iter().filter_map(|name| listed_sid(record, self, name)).any(|sid| own.contains(&sid))
+            record.list(list).iter().filter_map(|name| listed_sid(record, self, name)).any(|sid| token.is(sid.as_bytes()))
         };
         let server = self.single(Kind::Server);
-        if own.iter().any(|sid| sid.to_string() == ADMINISTRATORS.1) || ROLES.iter().any(|role| names_user(&server, role)) {
+        if token.is_administrator() || ROLES.iter().any(|role| names_user(&server, role)) {
             return refuse("has a role in these pages");
         }
         let has_id_of_root = ["uid", "gid"].iter().any(|id| user.parsed(id) == Some(0_u32));

@@ -216,8 +216,13 @@ async fn change(visit: &Visit<'_>, form: &Fields, action: Action) -> Result<Outc
         unfenced::warn(&visit.site.node().others, name, &mut response.outcome.get_or_insert_default().warnings).await;
     }
     let mut done = format!("{verb} the {} {}.", kind.name(), quoted(name));
-    if action == Action::Set && !form.get(PASSWORD_FIELDS[0]).is_empty() && form.get("key.disabled") != "true" {
-        done = format!("{done} {SESSIONS_STAY}");
+    if action == Action::Set && kind == Kind::User {
+        if form.get(PASSWORD_FIELDS[0]).is_empty() {
+            // A browser's Back empties the fields for a password, and keeps the others.
+            done = format!("{done} The password stays as it was.");
+        } else if form.get("key.disabled") != "true" {
+            done = format!("{done} {SESSIONS_STAY}");
+        }
     }
     Ok(outcome_of(form, &response, done))
 }

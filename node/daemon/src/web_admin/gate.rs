@@ -275,6 +275,10 @@ async fn change_password(State(Connection { site, peer }): State<Connection>, re
             let why = failure("The servers have not confirmed the change. Try the new password, and then the old one.");
             shown(code_of(&status), own_password::page(&why, &user))
         }
+        Err(status) if status.code() == Code::Unavailable => {
+            let why = failure("The servers cannot take a change now, so your password stays as it was. Try again later.");
+            shown(code_of(&status), own_password::page(&why, &user))
+        }
         Err(status) => shown(code_of(&status), own_password::page(&failure(status.message()), &user)),
     }
 }
