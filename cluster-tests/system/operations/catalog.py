@@ -34,8 +34,8 @@ def check_a_change_reaches_open_handles_and_no_other_client() -> None:
         equal((status(file.read), status(doomed.read)), (SHARE_DELETED, SHARE_DELETED))
         has(cluster.smbclient("new", node=3), NO_SHARE)
         equal(sorted(path.name for path in top.iterdir()), [".tenure", "a", "doomed"])
-        # The folder can be a share again at once, and nothing of it is open any more.
-        has(cluster.do("share", "add", "new", "--path", top), "id: 1002")
+        # The folder can be a share again at once, under its old id. Nothing of it is open any more.
+        has(cluster.do("share", "add", "new", "--path", top), "id: 1001")
         cluster.connect(3, "new").open("a", shared=0)
 
         (other := cluster.root / "other").mkdir()

@@ -54,8 +54,8 @@ def check_the_help_desk_helps_and_gains_nothing() -> None:
     with exporting() as cluster, browsing(cluster.host(2)) as web:
         cluster.do("group", "add", "support")
         cluster.do("group", "add", "auditors")
-        for user in (["ada", "groups=administrators"], ["hal", "groups=support"], ["vic", "groups=auditors"], ["ann"], ["rob"], ["toor", "uid=0", "--yes"], ["gone", "disabled=true"]):
-            cluster.do("user", "add", *user)
+        for account in (["ada", "groups=administrators"], ["hal", "groups=support"], ["vic", "groups=auditors"], ["ann"], ["rob"], ["toor", "uid=0", "--yes"], ["gone", "disabled=true"]):
+            cluster.do("user", "add", *account)
         (folder := cluster.root / "build").mkdir()
         cluster.do("share", "add", "build", "--path", folder, "permissions=unix", "admins=rob")
         cluster.do("server", "set", "viewers=auditors")

@@ -17,7 +17,7 @@ fn for_itself(entry: Entry<'_>) -> Entry<'_> {
 }
 
 impl Descriptor {
-    /// Its list stands for the host's permissions alone, until [`within_acl`](Self::within_acl)
+    /// Its list stands for the host's permissions alone, until `within_acl`
     /// completes it. An ACL of Samba does that at once.
     pub fn of_host_user(rights: &UnixRights) -> Descriptor {
         let kind = kind_of(rights);

@@ -203,7 +203,7 @@ impl Share {
         }
     }
 
-    /// Like [`Open::has_lost_rights`], for an open that waits in the table for its client. `path`
+    /// Like `Open::has_lost_rights`, for an open that waits in the table for its client. `path`
     /// is the file's in the volume, and `access` the mask that was granted.
     #[boxed]
     pub async fn has_kept_open_lost_rights(self: &Arc<Self>, token: Token, file: FileKey, path: &str, access: u32) -> bool {
