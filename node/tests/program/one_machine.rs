@@ -46,7 +46,9 @@ fn the_quick_start_does_what_it_says() {
     let lost = sentences.iter().position(|line| is(line, "Degraded, n1 down: n", degraded)).expect("it went on without n1");
     let back = sentences.iter().rposition(|line| is(line, "Healthy: n", healthy)).expect("it was healthy again");
     assert!(formed < lost && lost < back, "{out}");
-    assert!(out.contains("certificate") && !out.contains("BAD"), "the doctor found nothing: {out}");
+    // While n1 is down, `status` rightly calls that bad.
+    let afterwards = &out[out.rfind("\nHealthy: n").expect("it was healthy again")..];
+    assert!(afterwards.contains("certificate") && !afterwards.contains("BAD"), "the doctor found nothing: {out}");
     assert_eq!(running(shell.group), 0, "all nodes were stopped: {err}");
     assert!(!folder.path().join("tenure-quick-start").exists(), "nothing is left");
 }
