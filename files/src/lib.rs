@@ -11,7 +11,8 @@
 //! | read, write, rename, lock, list and close | [`Open`] |
 //! | reach files by their ids, with the rules of POSIX | [`posix`] |
 //!
-//! The rules are those of MS-FSA. The crate has five floors, and each imports only from those below:
+//! The rules are those of MS-FSA. The crate has five floors, and each imports only from those
+//! below:
 //!
 //! | floor | job |
 //! | --- | --- |

@@ -1,5 +1,5 @@
-//! What an ACL means: the access check (MS-DTYP 2.5.3.2), and what a folder hands down to what is
-//! made below it (MS-DTYP 2.5.3.4.3, 2.5.3.4.4).
+//! The meaning of an ACL: the access check (MS-DTYP 2.5.3.2), and what a folder hands down to what
+//! is made below it (MS-DTYP 2.5.3.4.3, 2.5.3.4.4).
 
 use identity::Token;
 use identity::sid::{CREATOR_GROUP, CREATOR_OWNER, OWNER_RIGHTS};
@@ -34,7 +34,8 @@ impl Descriptor {
             .any(|entry| entry.mask.contains(right) && (token.is(entry.sid) || entry.sid == OWNER_RIGHTS && token.is(&self.owner)))
     }
 
-    /// The rights of a user who `may_be` in further groups. Only the denials of those groups count.
+    /// The rights of a user whose groups are not all known. `may_be` picks the possible groups, of
+    /// which only the denials count.
     pub(crate) fn grants_at_least(&self, token: &Token, may_be: impl Fn(&[u8]) -> bool) -> AccessMask {
         let owns = token.is(&self.owner);
         let mut granted = AccessMask::empty();

@@ -36,7 +36,7 @@ const REVISION_OBJECTS: u8 = 4;
 /// An entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Entry<'a> {
-    /// Whether it allows, denies, audits or labels.
+    /// The entry's type: it allows, denies, audits or labels.
     pub kind: u8,
     /// How it is inherited.
     pub flags: u8,

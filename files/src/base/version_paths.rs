@@ -1,5 +1,5 @@
-//! Remembers the paths of the previous versions that NFS clients use, because a file handle has only
-//! hints to its path. It also has the folders that wait for their first `.snapshot`.
+//! Remembers the paths of the previous versions that NFS clients use, because a file handle has
+//! only hints to its path. It also has the folders that wait for their first `.snapshot`.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;

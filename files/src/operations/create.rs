@@ -110,7 +110,8 @@ impl Share {
             for _ in 0..TRIES_MAX {
                 let mark = maker.begin_round();
 
-                // Steps 2 and 3. `resolve` calls `authorize`, because a new file needs its ACL at once.
+                // Steps 2 and 3. `resolve` calls `authorize`, because a new file needs its ACL at
+                // once.
                 let (Some(target), _descriptors) = resolve::resolve(caller, self, wanted, maker).await? else { continue };
                 let is_synced = self.sync_before_grant(caller, wanted, &target).await?;
                 obstacles.note_target(caller, &target).await?;

@@ -1,5 +1,5 @@
-//! The size that a client sees: the smallest of the file system, the quotas of the folder and of the
-//! user, and the share's key `size`.
+//! The size that a client sees: the smallest of the file system, the quotas of the folder and of
+//! the user, and the share's key `size`.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Finds out from the storage which changes of names, sizes and attributes a lost node has made, and
-//! tells the table. Every node does so, and the first answer counts.
+//! Finds out from the storage which changes of names, sizes and attributes a lost node has made,
+//! and tells the table. Every node does so, and the first answer counts.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

@@ -1,4 +1,5 @@
-//! Decides from rounds of tries whether a node is to blame for storage that hangs (docs/outages.md).
+//! Decides from rounds of tries whether a node is to blame for storage that hangs
+//! (docs/outages.md).
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! Who may do what with a file of this share. These modules read the stored permissions and the
+//! The access checks of one share. These modules read the stored permissions and the
 //! users' ids, and the crate `policy` says what they mean.
 //!
 //! A file keeps who made it. It keeps a list of who may do what from the day on which somebody sets one, or if the folder that it is made in has

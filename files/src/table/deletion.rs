@@ -9,7 +9,8 @@ use tokio::time::sleep;
 use super::Service;
 use crate::base::error::Result;
 
-/// How long a client waits for a deletion that the table has ordered, and how often the service looks.
+/// How long a client waits for a deletion that the table has ordered, and how often the service
+/// looks.
 const DELETION_AWAITED: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(2));
 
 impl Service {

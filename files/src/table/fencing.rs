@@ -1,5 +1,5 @@
-//! What a node keeps for a fence, across its incarnations: the calls under way, the unstored writes,
-//! and the suspension of its mounts (docs/fencing.md).
+//! What a node keeps for a fence, across its incarnations: the calls under way, the unstored
+//! writes, and the suspension of its mounts (docs/fencing.md).
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;

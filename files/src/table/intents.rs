@@ -1,5 +1,5 @@
-//! Follows the table's intents: whether names have changed, and where a renamed file is now. It opens
-//! such a file by the paths that the table has.
+//! Follows the table's intents: whether names have changed, and where a renamed file is now. It
+//! opens such a file by the paths that the table has.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};

@@ -37,7 +37,7 @@ pub(crate) enum Unrecorded {
     NeedsNoGrant(Arc<NeedsNoGrant>),
 }
 
-/// What the table has to learn of an open that needed no grant.
+/// The facts with which the service can record an open that has needed no grant.
 #[derive(Debug)]
 pub(crate) struct NeedsNoGrant {
     pub(crate) handle: Arc<Handle>,

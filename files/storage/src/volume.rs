@@ -82,7 +82,7 @@ struct Inner {
     used_at: Mutex<Instant>,
 }
 
-/// What a node learns of a volume while it serves it. All of it is empty at first.
+/// The state that a node gathers while it serves a volume. All of it is empty at first.
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
     /// The id that the root had when it was last opened.
@@ -117,8 +117,8 @@ pub enum HostView {
     /// Only the access lists that clients set count.
     #[default]
     Windows,
-    /// Owners, modes and POSIX ACLs count. Each security descriptor that the volume gives is an encoded
-    /// [`UnixRights`](crate::UnixRights).
+    /// Owners, modes and POSIX ACLs count. Each security descriptor that the volume gives is an
+    /// encoded [`UnixRights`](crate::UnixRights).
     Unix,
     /// Also, a file whose name begins with a dot has the attribute HIDDEN.
     UnixHidingDotFiles,

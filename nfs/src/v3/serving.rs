@@ -74,7 +74,7 @@ pub(super) struct Attempt<'a> {
     found: Vec<Inode>,
 }
 
-/// What the file service has reported of one try.
+/// Collects the file service's reports of one try.
 #[derive(Debug, Default)]
 struct AttemptWaiter {
     audited: Vec<Audited>,

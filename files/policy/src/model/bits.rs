@@ -10,7 +10,7 @@ pub const READ: u32 = 4;
 pub const WRITE: u32 = 2;
 /// The bit `x` of one class.
 pub const EXECUTE: u32 = 1;
-/// A program runs as the file's owner.
+/// The setuid bit: a program runs as the file's owner.
 pub const SETUID: u32 = 0o4000;
 /// A program runs with the file's group, and a folder passes its group on.
 pub const SETGID: u32 = 0o2000;
@@ -25,7 +25,7 @@ const ADD: AccessMask = AccessMask::WRITE_DATA.union(AccessMask::APPEND_DATA);
 /// The rights with which a user can take all others. No bit of a mode gives them.
 pub const CONTROL: AccessMask = AccessMask::WRITE_DAC.union(AccessMask::WRITE_OWNER);
 
-/// Whether the host's mode is that of a folder.
+/// The kind of file that the host's mode names.
 pub fn kind_of(rights: &UnixRights) -> Kind {
     if rights.is_folder() { Kind::Directory } else { Kind::File }
 }

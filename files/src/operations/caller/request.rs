@@ -1,4 +1,4 @@
-//! What a front end says about a request, as plain data.
+//! A front end's description of a request, as plain data.
 
 use std::sync::Arc;
 
@@ -55,7 +55,7 @@ impl Request {
 #[derive(Debug, Clone, Copy, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a need of its own")]
 pub struct Needs {
-    /// Who follows symbolic links, and how the client sees them.
+    /// The client or the node follows symbolic links, and the client sees them in this way.
     pub links: LinkView,
     /// The request uses the POSIX extensions of SMB.
     pub posix_extensions: bool,
@@ -73,9 +73,9 @@ pub struct Needs {
     pub reconnects_without_share_mode: bool,
     /// The client may send requests of its lost session again without the replay flag.
     pub repeats_unflagged: bool,
-    /// The front end calls [`forget_lookup`](crate::posix::Inode::forget_lookup) on its inodes after
-    /// each operation that can change a file. Until then an inode answers with the metadata that
-    /// its lookup has read.
+    /// The front end calls [`forget_lookup`](crate::posix::Inode::forget_lookup) on its inodes
+    /// after each operation that can change a file. Until then an inode answers with the metadata
+    /// that its lookup has read.
     pub reuses_lookups: bool,
 }
 

@@ -59,7 +59,8 @@ pub trait Waiter: Debug + Send + Sync {
 pub enum Progress<'a> {
     /// The table has parked the request behind other clients.
     Parked,
-    /// The share's file system has not answered for [`Share::SLOW_AFTER`](crate::Share::SLOW_AFTER).
+    /// The share's file system has not answered for
+    /// [`Share::SLOW_AFTER`](crate::Share::SLOW_AFTER).
     SlowStorage,
     /// The storage has refused data for this cause. The request may fail with `DiskFull`.
     NoRoom(NoRoom),

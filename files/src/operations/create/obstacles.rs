@@ -14,7 +14,7 @@ use crate::operations::Caller;
 /// The pauses while another node deletes the file that has the name. They take two seconds in all.
 const DELETION_PAUSES: ExponentialBuilder = ExponentialBuilder::new().with_min_delay(Duration::from_millis(4)).with_max_times(9);
 
-/// What one request may still wait for.
+/// The waits that one request has left.
 pub(super) struct Obstacles {
     deletion_pauses: ExponentialBackoff,
     awaits_transient_opens: bool,

@@ -19,9 +19,9 @@ impl Share {
     /// Syncs a new file before the table hears of it, if the mount caches the file's permissions.
     /// True if it has synced the file.
     ///
-    /// Other nodes remove an [unfinished](crate::operations::unfinished) file only if the table has not heard
-    /// of it. So the sync comes first. Otherwise a power cut could leave a file that no node
-    /// removes.
+    /// Other nodes remove an [unfinished](crate::operations::unfinished) file only if the table has
+    /// not heard of it. So the sync comes first. Otherwise a power cut could leave a file that no
+    /// node removes.
     pub(super) async fn sync_before_grant(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
@@ -50,9 +50,9 @@ impl Share {
         created: Created,
         is_synced: bool,
     ) -> Result<Created> {
-        // A change after the grant needs a second sync. A persistent open also clears its file's mark
-        // then. That needs none: the table answers the open's replays, and the first write syncs the
-        // attributes.
+        // A change after the grant needs a second sync. A persistent open also clears its file's
+        // mark then. That needs none: the table answers the open's replays, and the first write
+        // syncs the attributes.
         let has_changed_since = wanted.asks_for_space_or_attributes() || wanted.path.stream_name().is_some();
         if created.action == CreateAction::Created
             && (!is_synced || has_changed_since)

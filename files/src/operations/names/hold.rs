@@ -99,7 +99,8 @@ impl Share {
             Hold::Intent(intent)
         };
 
-        // The thread owns the hold and ends it, so the change is settled even if its client has gone.
+        // The thread owns the hold and ends it, so the change is settled even if its client has
+        // gone.
         let service = Arc::clone(&caller.service);
         let share = Arc::clone(self);
         let underway = service.changes.token();

@@ -1,4 +1,4 @@
-//! What an open may do without the log, because its node has promises (docs/caching.md).
+//! Spares an open's requests the log while its node has promises (docs/caching.md).
 
 use std::sync::Arc;
 

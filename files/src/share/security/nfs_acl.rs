@@ -34,7 +34,8 @@ pub struct Ace {
     pub who: String,
 }
 
-/// The DACL for NFS. An entry that allows on a condition is left out, because it grants nothing here.
+/// The DACL for NFS. An entry that allows on a condition is left out, because it grants nothing
+/// here.
 pub(crate) fn nfs_acl(descriptor: &Descriptor, ids: &Ids, kind: Kind) -> Vec<Ace> {
     let mut rights = AccessMask::FILE_ALL;
     rights.set(AccessMask::EXECUTE, kind == Kind::Directory || !descriptor.mode_limits_x());
@@ -72,7 +73,8 @@ fn principal(descriptor: &Descriptor, entry: &Entry<'_>, ids: &Ids) -> (String, 
     }
 }
 
-/// The descriptor with the DACL that an NFS client sets. Fails with [`Error::InvalidOwner`] for a name that nobody has.
+/// The descriptor with the DACL that an NFS client sets. Fails with [`Error::InvalidOwner`] for a
+/// name that nobody has.
 pub(crate) async fn with_nfs_acl(descriptor: &Descriptor, acl: &[Ace], ids: &Ids) -> Result<Descriptor> {
     let mut all: Vec<(&Ace, Vec<u8>, u8)> = Vec::new();
     for ace in acl {

@@ -1,5 +1,5 @@
-//! The folders that a node makes by itself, which are homes and recycle bins: their permissions, and
-//! who may use a bin. Each function blocks.
+//! The folders that a node makes by itself, which are homes and recycle bins: their permissions,
+//! and who may use a bin. Each function blocks.
 
 use identity::Token;
 use identity::sid::{ADMINISTRATORS, NETWORK};

@@ -14,7 +14,7 @@ bitflags::bitflags! {
         const READONLY = 0x0001;
         /// FILE_ATTRIBUTE_HIDDEN.
         const HIDDEN = 0x0002;
-        /// FILE_ATTRIBUTE_SYSTEM.
+        /// The file belongs to the client's operating system (FILE_ATTRIBUTE_SYSTEM).
         const SYSTEM = 0x0004;
         /// FILE_ATTRIBUTE_DIRECTORY. It follows from what the thing is, and is never stored.
         const DIRECTORY = 0x0010;

@@ -1,4 +1,4 @@
-//! What the host knows of a file, and the id that follows from that. Older versions know no other
+//! The host's facts about a file, and the id that follows from that. Older versions know no other
 //! id; this one [stores](crate::volume::metadata::ids) it.
 
 use std::os::fd::AsFd;
@@ -19,8 +19,9 @@ const WANTED: StatxFlags = StatxFlags::BASIC_STATS.union(StatxFlags::BTIME);
 
 /// The id of a file: its inode number and the moment of its birth, in nanoseconds since 1970, both little-endian.
 ///
-/// An inode number alone is given to another file soon after the first is gone. With the moment of birth it is not, as
-/// [`Graveyard`](crate::volume::graveyard::Graveyard) sees to it that no file is born with the number and in the clock tick of another.
+/// An inode number alone is given to another file soon after the first is gone. With the moment of
+/// birth it is not, as [`Graveyard`](crate::volume::graveyard::Graveyard) sees to it that no file
+/// is born with the number and in the clock tick of another.
 pub(crate) fn id_of(inode: u64, stamp: i64) -> FileId {
     FileId::from_u128((u128::from(inode.swap_bytes()) << 64) | u128::from(stamp.cast_unsigned().swap_bytes()))
 }

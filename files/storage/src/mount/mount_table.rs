@@ -144,8 +144,8 @@ impl MountTable {
     }
 }
 
-/// Reads one line of the list. The crate `procfs-core` would not do: it leaves the kernel's escapes in
-/// the paths, and refuses a path that is not UTF-8.
+/// Reads one line of the list. The crate `procfs-core` would not do: it leaves the kernel's escapes
+/// in the paths, and refuses a path that is not UTF-8.
 fn parse_line(line: &[u8]) -> Option<MountEntry> {
     let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
     let [_, _, own, root, point, rest @ ..] = fields.as_slice() else { return None };

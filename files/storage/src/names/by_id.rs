@@ -1,8 +1,9 @@
 //! Finds a file by its id, for the file handles of NFS. The host finds files only by their paths.
 //!
-//! `.tenure/places/XX/ID` is a symbolic link with the text `FOLDER/INODE/NAME`, for each folder whose id a client has been given. Other files have
-//! [compact records](file_places), or such a link from an older version. A record is only a hint: the node checks the
-//! id of what it finds. If a program on the host has renamed the file, the node searches the volume for the inode number.
+//! `.tenure/places/XX/ID` is a symbolic link with the text `FOLDER/INODE/NAME`, for each folder
+//! whose id a client has been given. Other files have [compact records](file_places), or such a
+//! link from an older version. A record is only a hint: the node checks the id of what it finds. If
+//! a program on the host has renamed the file, the node searches the volume for the inode number.
 
 mod file_places;
 

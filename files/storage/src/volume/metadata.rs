@@ -1,4 +1,4 @@
-//! What a file has besides its name and its data: its id, times, attributes and permissions. These
+//! The metadata of a file: its id, times, attributes and permissions. These
 //! functions take a descriptor, so a lookup or a listing needs no handle.
 
 pub(crate) mod generation;

@@ -1,4 +1,4 @@
-//! What a node remembers of the places of files, so that `names::by_id` can find them.
+//! Remembers the places of files, so that `names::by_id` can find them.
 
 use std::collections::{HashMap, VecDeque};
 use std::fs::File;

@@ -96,7 +96,7 @@ async fn last_changes(visit: &Visit<'_>) -> Result<Vec<pb::PastChange>, Status> 
     Ok(visit.site.service.list_catalog_changes(Request::new(pb::ListCatalogChangesRequest {})).await?.into_inner().changes)
 }
 
-/// Who has made the last change of this record, if the history shows one.
+/// The author of the last change of this record, if the history shows one.
 pub(super) async fn last_author_of(visit: &Visit<'_>, record: &Record) -> Result<Option<String>, Status> {
     let start = format!("{record}:");
     let mut changes = last_changes(visit).await?;

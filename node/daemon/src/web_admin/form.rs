@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use identity::auth::PageRole;
 use sha2::{Digest as _, Sha256};
 
-/// What a form asks for. Its field `action` has the name, as in `add-member`.
+/// The task of a form. Its field `action` has the name, as in `add-member`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub(super) enum Action {

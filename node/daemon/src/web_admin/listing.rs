@@ -34,7 +34,7 @@ pub(super) struct Row<T> {
 #[derive(Default)]
 pub(super) struct Cell {
     text: String,
-    /// What a column of numbers is sorted by. Cells without it come first.
+    /// A column of numbers is sorted by this. Cells without it come first.
     amount: Option<u64>,
 }
 

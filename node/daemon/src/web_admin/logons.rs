@@ -1,4 +1,5 @@
-//! The logons to the pages. The catalog has each under the hash of its cookie, so all nodes know it.
+//! The logons to the pages. The catalog has each under the hash of its cookie, so all nodes know
+//! it.
 
 use std::cmp::Reverse;
 use std::net::SocketAddr;

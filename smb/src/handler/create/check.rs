@@ -1,5 +1,5 @@
-//! What a CREATE asks for, and what its kind of client may get. It needs no file (MS-SMB2 3.3.5.9,
-//! MS-FSA 2.1.5.1).
+//! Checks a CREATE, and limits it to what its kind of client may get. It needs no file (MS-SMB2
+//! 3.3.5.9, MS-FSA 2.1.5.1).
 
 use std::time::Duration;
 

@@ -53,14 +53,14 @@ pub(crate) async fn open(caller: &mut Caller<'_>, share: &Arc<Share>, wanted: &W
     Ok(Some(created(caller, open, target, stat)))
 }
 
-/// An open that the table does not know.
+/// Builds an open that needs no grant, so that the lease table is not asked.
 pub(crate) fn unrecorded(caller: &Caller<'_>, share: &Arc<Share>, wanted: &Wanted, target: &Target) -> Open {
     let mut open = Open::new(caller.service.next_look(), share, Arc::clone(&target.handle), target.rights.granted, wanted.options);
     open.linked = target.linked;
     open.needing_no_grant().with_reader(target.reader.clone())
 }
 
-/// Gives such an open to its client. The service records it if it lasts.
+/// Builds the answer for an open without a grant. The service records the open if it lasts.
 pub(crate) fn created(caller: &Caller<'_>, open: Open, target: &Target, stat: Stat) -> Created {
     let open = Arc::new(open);
     // An open for a rename or a deletion ends with its frame. If recorded during a slow rename, the

@@ -37,7 +37,7 @@ impl Handle {
         if self.stream.is_none() && end > room_until { Err(Errno::DQUOT.into()) } else { Ok(()) }
     }
 
-    /// The size up to which a file can grow in what the streams leave of its quotas.
+    /// The largest size that a file may reach. Named streams use up a part of its quotas.
     fn room_beside_streams(&self) -> Result<u64> {
         if !self.volume.has_folder_quotas()? || self.volume.charges_at(".")?.is_none() {
             return Ok(u64::MAX);

@@ -24,7 +24,8 @@ pub(crate) struct CachedNames {
     folders: HashMap<Name, OpenFolder>,
     /// The top of the share has no folder above it that could keep it open.
     pub(crate) itself: Option<OpenFolder>,
-    /// The node has made sure that no other node [remembers](crate::volume::cache::name_cache) these names.
+    /// The node has made sure that no other node [remembers](crate::volume::cache::name_cache)
+    /// these names.
     pub(crate) is_unmarked: bool,
 }
 

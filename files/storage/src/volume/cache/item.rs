@@ -1,4 +1,4 @@
-//! What the cache holds of one file or folder, and of one volume.
+//! The cache's contents for one file or folder, and for one volume.
 
 use std::collections::HashMap;
 use std::sync::Arc;

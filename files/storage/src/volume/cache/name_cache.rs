@@ -143,8 +143,8 @@ impl NameCache {
         }
     }
 
-    /// Notes that this server is about to change a folder, whose lock it has. None if it cannot rely
-    /// on what it remembers of the folder.
+    /// Notes that this server is about to change a folder, whose lock it has. None if it cannot
+    /// rely on what it remembers of the folder.
     pub(crate) fn begin_change(&self, directory: &File, id: FileId) -> Option<OwnChange> {
         let shared = self.folder(id)?;
         let mut folder = shared.lock();

@@ -1,7 +1,8 @@
 //! The id of a file is stored with it, so that all nodes read the same one and a backup carries it.
 //!
-//! The first node that sees a file stores the id that older versions [compute](identity) for it. So no stream moves, and no open changes its key.
-//! Beside the id stand the file's inode and the share's [generation](super::generation), because a copy on the host carries the attribute too:
+//! The first node that sees a file stores the id that older versions [compute](identity) for it. So
+//! no stream moves, and no open changes its key. Beside the id stand the file's inode and the
+//! share's [generation](super::generation), because a copy on the host carries the attribute too:
 //!
 //! | stored generation | stored inode | the file is | its id |
 //! | --- | --- | --- | --- |
