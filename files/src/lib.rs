@@ -37,7 +37,7 @@ pub use self::base::origin::{Departure, Origin};
 pub use self::base::rate::Rates;
 pub use self::base::settings::ShareSource;
 pub use self::base::terms::*;
-pub use self::base::traffic::{Fault, LATENCY_BOUNDS_MICROS, SessionTraffic, Traffic, TrafficTotals};
+pub use self::base::traffic::{ClientOfShare, Fault, LATENCY_BOUNDS_MICROS, SessionTraffic, Traffic, TrafficTotals};
 pub use self::operations::audit::{AUDIT_TARGET, Audited};
 pub use self::operations::caller::{Caller, Needs, Progress, Purpose, Request, SilentWaiter, TooManyWaiting, Waiter};
 pub use self::operations::create::{AtSpecial, Created, PosixOpen, Reconnecting, Wanted};
@@ -48,7 +48,7 @@ pub use self::operations::special::{
 };
 pub use self::serving::{
     Busy, ClusterOpen, ClusterSession, Console, LateClient, Member, Notice, Notices, Outage, Round, Shares, Slot, Snapshotting,
-    is_at_or_below, is_wanted, may_chown, means_user,
+    after_drive, is_at_or_below, is_wanted, may_chown, means_user,
 };
 pub use self::share::security::{Explanation, KerberosUser, PlannedUsers};
 pub use self::share::{Connecting, NotConnected, Share, samba};

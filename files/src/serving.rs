@@ -10,7 +10,7 @@
 //! | `outage`, `rounds`, `fencing` | notice storage that hangs, and follow a fence |
 //! | `notices`, `doubts` | act on the table's orders, and on what a lost node has left |
 //! | `upkeep`, `pace`, `snapshots` | the regular work |
-//! | `queries`, `console`, `find`, `users` | answer operators and other nodes |
+//! | `queries`, `console`, `find`, `readings`, `users` | answer operators and other nodes |
 
 mod answer;
 mod console;
@@ -28,6 +28,7 @@ mod pace;
 mod permissions;
 mod polling;
 mod queries;
+mod readings;
 mod rounds;
 mod shares;
 pub(crate) mod slot;
@@ -52,6 +53,7 @@ pub use self::fencing::Busy;
 pub use self::members::Member;
 pub use self::notices::{Notice, Notices};
 pub use self::permissions::may_chown;
+pub use self::readings::after_drive;
 pub use self::rounds::{Outage, Round};
 use self::shares::Running;
 pub use self::shares::Shares;

@@ -118,7 +118,8 @@ pub(crate) async fn run(
     };
     if let Some(export) = compound.current.as_ref().and_then(|current| current.export.as_ref()) {
         export.share.traffic().count(Some(begun.elapsed()), status.fault());
-        compound.session.as_ref().inspect(|(session, _)| session.client.traffic.count(begun.elapsed(), waits));
+        let client = files::ClientOfShare { share: export.share.traffic(), user: "", address: compound.peer.origin.address };
+        compound.session.as_ref().inspect(|(session, _)| session.client.traffic.count(client, begun.elapsed(), waits));
     }
     if let Some((session, request)) = &compound.session {
         let fits = compound.out.len() - 4 <= session.limits.cached_bytes as usize;

@@ -4,6 +4,7 @@
 //! servers and operators' tools link the crate `tenure-sdk`, or generate code from `proto/`.
 
 mod contention;
+mod drain_note;
 mod events;
 mod identity;
 pub mod limits;

@@ -3,6 +3,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use lease::SERVING_SINCE;
@@ -61,6 +62,10 @@ impl fmt::Display for Ready {
 pub struct Readiness {
     ready: Arc<watch::Sender<Ready>>,
     drained: Arc<watch::Sender<bool>>,
+    /// The data folder has the note of a drain.
+    drained_until_resume: Arc<AtomicBool>,
+    /// A drain and a resume take turns, or else the note could outlast the drain.
+    pub(crate) draining: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Readiness {
@@ -79,6 +84,14 @@ impl Readiness {
         self.drained.subscribe()
     }
 
+    pub(crate) fn is_drained_until_resume(&self) -> bool {
+        self.drained_until_resume.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_drained_until_resume(&self, until_resume: bool) {
+        self.drained_until_resume.store(until_resume, Ordering::Relaxed);
+    }
+
     /// The node is stopping: whoever asks is to go elsewhere.
     pub(crate) fn stopping(&self) {
         self.ready.send_replace(Ready::Stopping);
@@ -89,7 +102,8 @@ impl Readiness {
     pub(crate) async fn prove(&self, coordinator: &Coordinator) {
         let (mut leader, mut drained) = (coordinator.leader(), self.drained());
         let mut progress = coordinator.progress();
-        let mut reserve = Reserve::default();
+        // A node that starts drained stands for election until it has seen another leader.
+        let mut reserve = Reserve { stands: *drained.borrow(), ..Reserve::default() };
         loop {
             let known = leader.borrow_and_update().is_some();
             let read = coordinator.read(Consistency::Linearizable, |_| ());

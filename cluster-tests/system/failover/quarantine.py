@@ -5,6 +5,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 
 from harness import mounts
+from harness.browser import browsing
 from harness.forms import Forms
 from harness.host import PATIENCE, equal, has, until
 from harness.machines import NODES
@@ -112,3 +113,20 @@ def check_without_a_fence_files_wait_for_a_restart_or_for_an_operator() -> None:
         lab.do("member", "remove", "n2")
         lab.do("fence", "confirm", "n2", "--yes")
         read.result(PATIENCE)
+
+
+def check_an_administrator_confirms_a_fence_on_a_page() -> None:
+    with Lab(lambda _: mounts.fuse()) as lab:
+        lab.serve(["available"])
+        lab.await_fences("fence.command is not set")
+        lab.do("web", "enable")
+        lab.do("user", "add", "ann", "groups=administrators")
+        with browsing(HOSTS[0]) as web:
+            read = lose_n2_with_open_file(lab, "first")
+            overview = web.log_on("ann")
+            has(overview, "confirm that on the page of n2")
+            assert "tenure fence confirm" not in overview
+            web.follow("The files that wait for n2")
+            web.look("fence")
+            has(web.confirm("Its machine is off"), "n2 counts as off")
+            read.result(PATIENCE)

@@ -164,7 +164,8 @@ def check_a_day_at_the_help_desk() -> None:
         for password in ("another", "secret"):
             cluster.do("user", "add", "bob", text=f"{password}\n")
         assert not other.is_logged_on()
-        has(web.press("Remove", "ada"), "Removed 'ada'")
+        web.press("Remove", "ada")
+        has(web.submit("Confirm"), "Removed 'ada'")
         has(web.follow("Overview"), "Password")
 
     with exporting(f'addresses = ["{V4}/24 on eth0"]') as cluster:
@@ -235,7 +236,8 @@ def check_one_of_thousands_is_found() -> None:
         has(web.follow("Groups", "all", "Last"), "4951 to 5000 of 5000")
         web.look("large-group")
         web.submit("Search", find="4321")
-        has(web.press("Remove", "user4321"), "Removed 'user4321' from the group 'all'", "Found no member")
+        web.press("Remove", "user4321")
+        has(web.submit("Confirm"), "Removed 'user4321' from the group 'all'", "Found no member")
         equal(len(cluster.json("group", "show", "all")["members"]), 4999)
         for name in ("Changes", "Traffic", "Roles"):
             web.follow(name)

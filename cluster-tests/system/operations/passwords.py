@@ -73,11 +73,11 @@ def check_the_help_desk_helps_and_gains_nothing() -> None:
         has(cluster.smbclient("share", node=3, user=f"ann%{NEW}"), WORKS)
         has(web.follow("Changes"), "user hal")
         for user in ("ada", "hal", "vic", "rob", "toor", "gone"):
-            web.visit(f"/users?name={user}")
-            has(web.submit("Set the password", password=NEW, repeated=NEW), "Only an administrator can set")
+            has(web.visit(f"/users?name={user}"), "Only an administrator can set")
+            equal(web.page.locator("input[type=password]").count(), 0)
 
-        cluster.do("share", "set", "build", "admins=Authenticated Users")
         web.visit("/users?name=ann")
+        cluster.do("share", "set", "build", "admins=Authenticated Users")
         has(web.submit("Set the password", password="other", repeated="other"), "acts as root on a share")
         cluster.do("share", "set", "build", "admins=rob")
 

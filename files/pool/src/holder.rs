@@ -164,7 +164,7 @@ impl Holder<'_> {
             self.lacking = (lacking, Instant::now());
         }
         let of_node = [
-            (drained, "the node is drained"),
+            (drained, crate::DRAINED),
             (self.ready.elapsed() > BEHIND_MAX, "the node does not follow the log"),
             (self.listeners.shares.iter().all(|slot| slot.served_now().is_none()), "the node serves no share"),
         ];

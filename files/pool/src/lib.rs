@@ -43,6 +43,7 @@ pub const RESET_WITHIN: Duration = Duration::from_secs(1);
 /// Connections that may wait for a listener, as far as `net.core.somaxconn` allows. All clients of a lost node come at once, and one that finds the
 /// queue full waits a second.
 const BACKLOG: u32 = 65_535;
+const DRAINED: &str = "the node is drained";
 /// How long a node that is drained or stops waits until it has given its addresses away.
 const DRAIN_WAIT_MAX: Duration = Duration::from_secs(3);
 
@@ -215,7 +216,8 @@ impl NearPool for Pool {
             server: self.server.get(),
             held: holdings.held.contains_key(ip),
             connections: holdings.clients.values().filter(|client| client.local.ip() == *ip).count() as u64,
-            problem: problems.get(ip).cloned().unwrap_or_default(),
+            // A drained node's SMB server moves to another node, and has no contact meanwhile.
+            problem: if self.is_drained() { DRAINED.to_owned() } else { problems.get(ip).cloned().unwrap_or_default() },
         };
         self.addresses().iter().map(status).collect()
     }

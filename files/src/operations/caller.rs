@@ -22,6 +22,7 @@ pub use self::request::{Needs, Purpose, Request};
 pub use self::waiter::{Progress, SilentWaiter, TooManyWaiting, Waiter};
 use super::Open;
 use crate::base::budget::{self, Account, Charged, Client, Descriptors, Growth, Kept, ListingTurn, TableReservation};
+use crate::base::traffic::ClientOfShare;
 use crate::base::work::{ErasedValue, ErasedWork, downcast, erase, run_for};
 use crate::base::{Cost, Departure, Error, Origin, Result};
 use crate::share::Share;
@@ -144,13 +145,19 @@ impl Caller<'_> {
     /// Counts data that the client has read from a share.
     pub(crate) fn count_read(&self, share: &Share, bytes: usize) {
         share.traffic().count_read(bytes);
-        self.request.traffic.as_ref().inspect(|traffic| traffic.count_data(bytes as u64, 0));
+        self.count_for_client(share, bytes as u64, 0);
     }
 
     /// Counts data that the client has written to a share.
     pub(crate) fn count_written(&self, share: &Share, bytes: u64) {
         share.traffic().count_written(bytes);
-        self.request.traffic.as_ref().inspect(|traffic| traffic.count_data(0, bytes));
+        self.count_for_client(share, 0, bytes);
+    }
+
+    fn count_for_client(&self, share: &Share, read_bytes: u64, written_bytes: u64) {
+        let Some((traffic, origin)) = self.request.traffic.as_ref().zip(self.request.origin.as_ref()) else { return };
+        let user = self.request.user.as_deref().unwrap_or_default();
+        traffic.count_data(ClientOfShare { share: share.traffic(), user, address: origin.address }, read_bytes, written_bytes);
     }
 
     /// [`Share::run`] for this client.

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use identity::{Accounts, Sid};
-use lease::{FileKey, case};
+use lease::FileKey;
 use rpc::proto::v1 as pb;
 use storage::{Error, Name, SmbPath, Threads};
 use tenure_boxed::boxed;
 use tokio::time::timeout;
 
+use super::readings::{Reading, after_drive, in_each_share, in_named_share, names_in};
 use super::{Shares, Slot};
 use crate::base::Cost;
 use crate::share::security::Ids;
@@ -23,14 +24,31 @@ static THREADS: LazyLock<Threads> = LazyLock::new(|| Threads::new(16));
 
 /// Carries out `FindFile`.
 pub(super) async fn find(shares: &Shares, request: pb::FindFileRequest) -> pb::FindFileResponse {
-    let pb::FindFileRequest { share, path } = request;
-    let mut places = if share.is_empty() && path.starts_with('/') { on_host(shares, Path::new(&path)).await } else { Vec::new() };
-    if places.is_empty() {
-        let named = shares.iter().filter(|slot| share.is_empty() || case::same(&slot.config().name, &share));
-        places = named.map(|slot| (slot, path.clone())).collect();
+    pb::FindFileResponse { places: places(shares, &request).await, has_shares: shares.iter().next().is_some() }
+}
+
+async fn places(shares: &Shares, pb::FindFileRequest { share, path, user }: &pb::FindFileRequest) -> Vec<pb::FilePlace> {
+    if !share.is_empty() {
+        return look_up_all(in_named_share(shares, share, &names_in(path), user), user).await;
     }
-    let places = join_all(places.iter().map(|(slot, path)| place(slot, path))).await;
-    pb::FindFileResponse { places, has_shares: shares.iter().next().is_some() }
+    if path.starts_with('/') {
+        let readings = on_host(shares, Path::new(path)).await;
+        if !readings.is_empty() {
+            return look_up_all(readings, user).await;
+        }
+    }
+    let on_drive = after_drive(path);
+    let names = names_in(on_drive.unwrap_or(path));
+    let mut readings = names.split_first().map(|(first, rest)| in_named_share(shares, first, rest, user)).unwrap_or_default();
+    if on_drive.is_some() {
+        // Only the client knows its drive, so the first name is as likely a folder as a share.
+        readings = readings.into_iter().map(Reading::only_tried).collect();
+    }
+    let mut places = look_up_all(readings, user).await;
+    if !places.iter().any(|place| place.is_named && place.file.is_some()) {
+        places.extend(look_up_all(in_each_share(shares, &names, user), user).await);
+    }
+    places
 }
 
 impl Shares {
@@ -57,8 +75,9 @@ impl Shares {
     }
 }
 
-/// The shares whose folder a path of the host leads into, each with the rest of the path. Either may be written with symbolic links.
-async fn on_host(shares: &Shares, path: &Path) -> Vec<(Arc<Slot>, String)> {
+/// Reads a path of the host in each share whose folder it leads into, with inner shares first.
+/// Either may be written with symbolic links.
+async fn on_host(shares: &Shares, path: &Path) -> Vec<Reading> {
     let real = real_path(path).await;
     let real = &real;
     let below = |slot: Arc<Slot>| async move {
@@ -67,9 +86,11 @@ async fn on_host(shares: &Shares, path: &Path) -> Vec<(Arc<Slot>, String)> {
             Err(_) if slot.is_working() => real.as_ref()?.strip_prefix(real_path(&slot.config().path).await?).ok()?,
             Err(_) => return None,
         };
-        Some((slot, rest.to_str()?.to_owned()))
+        Reading::of_volume_path(&slot, &names_in(rest.to_str()?))
     };
-    join_all(shares.iter().map(below)).await.into_iter().flatten().collect()
+    let mut readings: Vec<Reading> = join_all(shares.iter().map(below)).await.into_iter().flatten().collect();
+    readings.sort_by_key(|reading| reading.names.len());
+    readings
 }
 
 /// Resolves the symbolic links in the part of the path that exists.
@@ -79,58 +100,67 @@ async fn real_path(path: &Path) -> Option<PathBuf> {
     in_time(THREADS.run(resolve)).await.ok()?
 }
 
-async fn place(slot: &Slot, path: &str) -> pb::FilePlace {
-    let path = normal(path);
-    let found = look_up(slot, path.clone()).await;
-    let file = |key: FileKey| pb::FileKey {
-        volume: key.volume.get(),
-        file: key.file.to_bytes().to_vec(),
-        stream: key.stream.as_deref().map(str::to_owned),
+async fn look_up_all(readings: Vec<Reading>, user: &str) -> Vec<pb::FilePlace> {
+    join_all(readings.iter().map(|reading| place(reading, user))).await.into_iter().flatten().collect()
+}
+
+/// None if the reading takes a name for a user's, and no such user has a folder.
+async fn place(reading: &Reading, user: &str) -> Option<pb::FilePlace> {
+    let in_volume = [reading.top(), reading.names.clone()].concat();
+    let config = reading.slot.config();
+    let mut place = pb::FilePlace {
+        share: config.name.clone(),
+        volume: config.volume.get(),
+        path: in_volume.join("\\"),
+        path_in_share: reading.names.join("\\"),
+        home: reading.home.join("\\"),
+        is_home_of_another: reading.is_home_of_another(user),
+        is_named: reading.is_named,
+        missing_names: u32::MAX,
+        ..Default::default()
     };
-    let problem = found.as_ref().err().cloned().unwrap_or_default();
-    pb::FilePlace {
-        share: slot.config().name.clone(),
-        volume: slot.config().volume.get(),
-        path,
-        file: found.ok().flatten().map(file),
-        problem,
-    }
-}
-
-/// The path as a client sends it: with backslashes, and without empty names, `.` and `..`.
-fn normal(path: &str) -> String {
-    let mut names = Vec::new();
-    for name in path.split(['/', '\\']).filter(|name| !["", "."].contains(name)) {
-        // A `..` that leaves the share stays, and names no file.
-        if name != ".." || names.pop_if(|last| *last != "..").is_none() {
-            names.push(name);
+    match look_up(&reading.slot, in_volume).await {
+        Ok(Found::File(key)) => {
+            let stream = key.stream.as_deref().map(str::to_owned);
+            place.file = Some(pb::FileKey { volume: key.volume.get(), file: key.file.to_bytes().to_vec(), stream });
+            place.missing_names = 0;
         }
+        Ok(Found::Missing(count)) => place.missing_names = u32::try_from(count).unwrap_or(u32::MAX),
+        Err(problem) => place.problem = problem,
     }
-    names.join("\\")
+    let has_top = place.missing_names as usize <= reading.names.len();
+    if has_top || !reading.needs_home { Some(place) } else { None }
 }
 
-async fn look_up(slot: &Slot, path: String) -> Result<Option<FileKey>, String> {
-    let share = slot.served_now().filter(|_| slot.is_working()).ok_or("the node does not serve the share; run tenure doctor")?;
+enum Found {
+    File(FileKey),
+    /// So many names at the end of the path do not exist.
+    Missing(usize),
+}
+
+async fn look_up(slot: &Slot, names: Vec<String>) -> Result<Found, String> {
+    let share =
+        slot.served_now().filter(|_| slot.is_working()).ok_or("the node does not serve the share: tenure doctor says why")?;
     let volume = share.volume.clone();
-    in_time(share.run(Cost::Long, move || match volume.typed_path(&path).and_then(|path| volume.lookup(&path)) {
+    let key_of = move |names: &[String]| match volume.typed_path(&names.join("\\")).and_then(|path| volume.lookup(&path)) {
         Ok(lookup) => Ok(lookup.found.map(|found| found.key(volume.id()))),
         Err(Error::NotFound | Error::PathNotFound | Error::InvalidName | Error::TooLong) => Ok(None),
         Err(error) => Err(error),
-    }))
-    .await
+    };
+    let look = move || {
+        if let Some(key) = key_of(&names)? {
+            return Ok(Found::File(key));
+        }
+        let mut existing = 0;
+        while existing + 1 < names.len() && key_of(&names[..=existing])?.is_some() {
+            existing += 1;
+        }
+        Ok(Found::Missing(names.len() - existing))
+    };
+    in_time(share.run(Cost::Long, look)).await
 }
 
 /// The error is for operators.
 async fn in_time<T>(working: impl Future<Output = storage::Result<T>>) -> Result<T, String> {
     timeout(ANSWER_WITHIN, working).await.map_err(|_| "the file system does not answer")?.map_err(|error| error.to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn a_path_is_written_as_clients_send_it() {
-        for (written, sent) in [("/a//b/", r"a\b"), (r".\a\..\b", "b"), ("../../a", r"..\..\a"), ("/", "")] {
-            assert_eq!(super::normal(written), sent);
-        }
-    }
 }

@@ -140,11 +140,6 @@ impl Slot {
         }
     }
 
-    /// True if the node serves the share from a file system on which it cannot enforce the key `size`.
-    pub fn only_shows_size(&self) -> bool {
-        self.served_now().is_some_and(|share| !share.volume.mount().is_of_ceph())
-    }
-
     pub(crate) fn warn_of_read_only_mount(&self, has_turned: bool) {
         let warning = (has_turned && !self.config().read_only).then(|| Shares::TURNED_READ_ONLY.to_owned());
         self.served_now().inspect(|share| share.warn(Concern::ReadOnly, warning));

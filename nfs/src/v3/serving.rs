@@ -143,11 +143,12 @@ impl Incoming {
             }
         };
         let status = done.as_ref().err().copied().unwrap_or(Status::OK);
-        if let Some(machine) = machine {
-            machine.traffic.count(begun.elapsed(), waits);
-            if let Some(share) = self.life.shares.with_id(task.share()?).and_then(|slot| slot.served_now()) {
-                share.traffic().count(Some(begun.elapsed()), status.fault());
-            }
+        if let Some(machine) = machine
+            && let Some(slot) = self.life.shares.with_id(task.share()?)
+        {
+            slot.traffic().count(Some(begun.elapsed()), status.fault());
+            let client = files::ClientOfShare { share: slot.traffic(), user: "", address: self.peer.origin.address };
+            machine.traffic.count(client, begun.elapsed(), waits);
         }
         done
     }

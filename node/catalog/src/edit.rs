@@ -11,7 +11,7 @@ use super::members::Members;
 use super::retention::FORMER_RETENTIONS;
 use super::slips::Setting;
 use super::text::trimmed_name;
-use super::{Draft, Kind, Record, Refusal, Type, quoted, values};
+use super::{Draft, Kind, Record, Refusal, Type, key, quoted, values};
 
 /// The keys that keep their values if a document leaves them out.
 const KEPT_IF_OMITTED: [&str; 11] =
@@ -106,6 +106,7 @@ impl Draft {
 
     fn write_keys(&mut self, mut record: Record, settings: &[pb::CatalogSetting]) -> Result<Members, Refusal> {
         let (id, mut members) = (record.parsed::<u64>("id"), Members::new());
+        let had_bin = record.text(key::RECYCLE).is_some();
         // Each key is here once, with its last setting.
         let mut earlier: Vec<Setting> = Vec::new();
         for setting in settings {
@@ -122,6 +123,11 @@ impl Draft {
             }
             earlier.retain(|other| other.key != setting.key);
             earlier.push(setting);
+        }
+        // The exceptions count only with a bin, so they go with it.
+        let sets_exceptions = earlier.iter().any(|setting| setting.key == key::RECYCLE_EXCEPT.name);
+        if had_bin && record.text(key::RECYCLE).is_none() && !sets_exceptions {
+            record.set_list(key::RECYCLE_EXCEPT, Vec::new());
         }
         if let Some(id) = id.filter(|id| record.parsed("id") != Some(*id)) {
             return Err(Refusal::Conflict(format!(
@@ -150,7 +156,7 @@ fn read(kind: Kind, setting: &pb::CatalogSetting) -> Result<Setting, String> {
 /// The text by which `+=` and `-=` find an item in a list. `nfs+=` replaces the options of a
 /// network, and `nfs-=` needs none.
 pub(super) fn item_key(key: &str, item: &str) -> String {
-    case::fold(if key == super::key::NFS.name { super::exports::network_of(item) } else { item })
+    case::fold(if key == key::NFS.name { super::exports::network_of(item) } else { item })
 }
 
 /// A list after a change. Taking the last name from `allow` or `write`, or the last network from `hosts`, must not let everybody in.

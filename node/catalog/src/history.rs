@@ -12,8 +12,11 @@ use rpc::proto::v1 as pb;
 
 use super::{ChangedValues, Draft, Kind, Record, Refusal};
 
-/// The changes that the history has.
+/// The changes that the history has. It has as many of the help desk's resets, which therefore
+/// cannot push an administrator's change out.
 const CHANGES_MAX: usize = 200;
+/// The start of [`Author::what`] for a password that the help desk sets.
+pub const RESET: &str = "reset the password of";
 /// The size of one reversal, and of all together. Each node has them in memory.
 const REVERSAL_BYTES_MAX: usize = 16 << 20;
 const ALL_REVERSALS_BYTES_MAX: usize = 32 << 20;
@@ -101,7 +104,7 @@ impl Draft {
             Ok(bytes) => entry.with("bytes", bytes),
             Err(why) => entry.with("irreversible", why),
         });
-        self.drop_oldest(earlier, stored.unwrap_or_default());
+        self.drop_oldest(earlier, author, stored.unwrap_or_default());
         stored.map(|_| number)
     }
 
@@ -123,10 +126,14 @@ impl Draft {
     }
 
     /// `bytes` is the size of the new reversal.
-    fn drop_oldest(&mut self, earlier: Vec<Record>, mut bytes: usize) {
-        for (position, entry) in earlier.into_iter().enumerate() {
+    fn drop_oldest(&mut self, earlier: Vec<Record>, author: &Author, mut bytes: usize) {
+        let is_reset = author.what.starts_with(RESET);
+        let mut alike = 1;
+        for entry in earlier {
             bytes += entry.parsed("bytes").unwrap_or(0);
-            if position + 1 >= CHANGES_MAX || bytes > ALL_REVERSALS_BYTES_MAX {
+            let is_alike = entry.text("what").is_some_and(|what| what.starts_with(RESET)) == is_reset;
+            alike += usize::from(is_alike);
+            if is_alike && alike > CHANGES_MAX || bytes > ALL_REVERSALS_BYTES_MAX {
                 for kind in REVERSALS.into_iter().chain([Kind::PastChange]) {
                     self.delete(kind, &entry.name);
                 }

@@ -27,7 +27,8 @@ impl Draft {
         }
     }
 
-    pub(super) fn note_slip(&mut self, record: &Record, slip: &str) {
+    /// Adds a risk to the plan, so that a person has to agree to it and a script gets a warning.
+    pub fn note_slip(&mut self, record: &Record, slip: &str) {
         if self.slips.len() < SLIPS_MAX {
             self.slips.push(format!("{record}: {slip}"));
         }

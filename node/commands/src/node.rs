@@ -8,7 +8,7 @@ use raft::types::NodeId;
 use tenure_common::config::Id;
 use tenure_common::exit::Failure;
 use tenure_common::output::print;
-use tenure_common::status::drain::{check_after_drain, stays_drained};
+use tenure_common::status::drain::{check_after_drain, end_in_words, stays_drained, too_old_to_stay_drained};
 use tenure_common::status::survey::survey;
 use tenure_common::status::{ClusterReport, nodes};
 use tenure_sdk::Admin;
@@ -32,6 +32,9 @@ pub enum Node {
         /// Drain it even if a share then has no node
         #[arg(long)]
         force: bool,
+        /// Keep it drained through restarts and reboots, until tenure node resume
+        #[arg(long)]
+        until_resume: bool,
     },
     /// Let a drained node serve again
     Resume(NodeOne),
@@ -47,8 +50,17 @@ pub struct NodeOne {
     pub(crate) remote: Remote,
 }
 
+/// The state that an operator wants for a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Wanted {
+    Serving,
+    Drained,
+    DrainedUntilResume,
+}
+
 /// See `tenure node drain` and `tenure node resume`.
-pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool, force: bool) -> Result<Done, Failure> {
+async fn drain(cluster: &Admin, asked: &NodeOne, wanted: Wanted, force: bool) -> Result<Done, Failure> {
+    let resume = wanted == Wanted::Serving;
     let node = asked.node.map(|id| id.0);
     let endpoint = match node {
         None => cluster.endpoints().first().cloned().unwrap_or_default(),
@@ -57,12 +69,19 @@ pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool, force:
     // A node drains itself without an id before it stops, and a refusal would not keep it running.
     let is_named = node.is_some();
     let mut report = if resume { None } else { leaves_one(cluster, node, &endpoint, force || !is_named).await? };
-    let done = cluster.drain(&endpoint, node, resume).await?;
+    let done = match wanted {
+        Wanted::Serving | Wanted::Drained => cluster.drain(&endpoint, node, resume).await?,
+        Wanted::DrainedUntilResume => cluster.drain_until_resume(&endpoint, node).await?,
+    };
     let id = NodeId::new(done.node);
     let node = id.to_string();
     if is_named && !resume {
         report = undo_if_last(cluster, &endpoint, id).await?;
     }
+    if wanted == Wanted::DrainedUntilResume && !done.until_resume {
+        return Err(Failure::Refused(too_old_to_stay_drained(&node)));
+    }
+    let end = end_in_words(done.until_resume);
     let advice = match report.and_then(|report| report.needs_for_majority(&node)) {
         Some(false) => format!("Stop {node} now, or undo"),
         Some(true) => format!("Do not stop {node}, because the cluster would lose its majority. To undo"),
@@ -77,7 +96,7 @@ pub(super) async fn drain(cluster: &Admin, asked: &NodeOne, resume: bool, force:
         (
             "drained",
             format!(
-                "{node} is drained: it still votes, but its SMB servers move to other nodes; {leads}. {advice} \
+                "{node} is drained {end}: it still votes, but its SMB servers move to other nodes; {leads}. {advice} \
                  the drain: tenure node resume {node}"
             ),
         )
@@ -127,10 +146,11 @@ async fn endpoint_of(cluster: &Admin, node: NodeId) -> Result<String, Failure> {
 
 /// `tenure node`.
 pub(crate) async fn run(verb: &Node) -> Result<(), Failure> {
-    let (one, resume, force) = match verb {
+    let (one, wanted, force) = match verb {
         Node::List(remote) => return list_members(remote).await,
-        Node::Drain { one, force } => (one, false, *force),
-        Node::Resume(one) => (one, true, false),
+        Node::Drain { one, force, until_resume: false } => (one, Wanted::Drained, *force),
+        Node::Drain { one, force, until_resume: true } => (one, Wanted::DrainedUntilResume, *force),
+        Node::Resume(one) => (one, Wanted::Serving, false),
     };
-    print(&drain(&cluster(&one.remote)?, one, resume, force).await?, one.remote.output)
+    print(&drain(&cluster(&one.remote)?, one, wanted, force).await?, one.remote.output)
 }

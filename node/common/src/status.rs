@@ -87,6 +87,8 @@ pub struct MemberReport {
     pub version: Option<String>,
     /// Whether it serves: `ready`, or why not.
     pub serving: Option<String>,
+    /// True if it is drained, and stays so through a restart.
+    pub drained_until_resume: bool,
     /// How long it has been running, in milliseconds.
     pub uptime_ms: Option<u64>,
     /// The SMB servers that are attached to it, as `srv4`.
@@ -114,9 +116,15 @@ impl MemberReport {
         self.serving == Some(Ready::Drained.to_string())
     }
 
+    /// The end of its drain, as words that follow "is drained".
+    pub fn end_of_drain(&self) -> &'static str {
+        drain::end_in_words(self.drained_until_resume)
+    }
+
     /// The role, with a remark if the member is drained or down.
     pub fn role_and_state(&self) -> String {
         match self.is_drained() {
+            true if self.drained_until_resume => format!("{} (drained until resume)", self.role),
             true => format!("{} (drained)", self.role),
             false if self.up => self.role.clone(),
             false => format!("{} (down)", self.role),

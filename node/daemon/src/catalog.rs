@@ -13,6 +13,7 @@ mod new_share;
 mod plans;
 mod rates;
 pub(super) mod service;
+mod storage_slips;
 pub(super) mod traffic_history;
 
 use std::collections::BTreeMap;

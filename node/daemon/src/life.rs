@@ -48,6 +48,7 @@ pub(super) async fn live(
     let chronicle = Chronicle::new(options.events.clone(), options.contention.clone());
     let before = folder::Before::look(&config.data);
     let (coordinator, data) = start(&config, cluster, &security, &chronicle, peer_addresses).await?;
+    options.restore_drain().await.map_err(|error| Failure::Refused(format!("cannot read the data folder: {error}")))?;
     let formed = is_formed(&coordinator).await?;
     let node = config.node;
     tracing::info!(%node, cluster = config.cluster, data = %config.data.display(), listen = %config.listen, "started");

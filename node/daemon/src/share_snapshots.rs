@@ -192,7 +192,7 @@ impl CatalogNode {
 }
 
 /// The id of the share around this one, or else its own.
-fn outermost_id(share: &Record) -> u64 {
+pub(super) fn outermost_id(share: &Record) -> u64 {
     share.parsed("inside").or(share.parsed(key::ID)).unwrap_or_default()
 }
 

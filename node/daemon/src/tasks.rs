@@ -4,6 +4,8 @@
 mod clients;
 mod explain;
 mod help_desk;
+mod paths;
+mod spellings;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +23,6 @@ use tenure_catalog::{Kind, Record, key, quoted};
 use tenure_sdk::AdminError;
 use tonic::{Code, Request, Response, Status};
 
-use self::clients::Search;
 use super::catalog::CatalogNode;
 use super::catalog::service::{Answer, Service};
 use super::clients::Clients;
@@ -33,7 +34,7 @@ const STORAGE_WITHIN: Duration = Duration::from_secs(60);
 const TASK_WITHIN: Duration = Duration::from_secs(70);
 
 /// The failure of a call to another node.
-fn status_of(error: AdminError) -> Status {
+pub(crate) fn status_of(error: AdminError) -> Status {
     match error {
         AdminError::Unavailable(why) => Status::unavailable(why),
         AdminError::Unknown(why) => Status::deadline_exceeded(why),
@@ -59,7 +60,7 @@ impl CatalogNode {
             Task::ListSnapshots(request) => self.list_own_snapshots(&request.share).await?.map(Done::Snapshots),
             Task::DeleteSnapshot(request) => self.delete_own_snapshot(&request).await?.map(Done::Deleted),
             // Only nodes of commit b4a1d849 send this task, so the next release can drop it.
-            Task::ListOpens(request) => Some(Done::Opens(self.own_open_files(&Search::new(request, "")).await?)),
+            Task::ListOpens(request) => Some(Done::Opens(self.own_open_files(&self.search(request, "")).await?)),
             Task::Drain(request) => {
                 // One node may drain another only for an administrator in a browser.
                 if Record::all(&self.applied(), Kind::WebLogon).all(|logon| logon.flag(key::IS_NO_ADMINISTRATOR)) {
@@ -131,10 +132,12 @@ impl CatalogNode {
     }
 
     /// Drains or resumes any member, for an administrator in a browser. The caller audits it.
-    pub(super) async fn drain_member(self: &Arc<Self>, node: NodeId, resume: bool) -> Result<(), Status> {
+    pub(super) async fn drain_member(self: &Arc<Self>, request: pb::DrainNodeRequest) -> Result<pb::DrainNodeResponse, Status> {
+        let node = NodeId::new(request.node);
         let member = self.members().await?.into_iter().find(|member| member.node == node);
         let member = member.ok_or_else(|| Status::not_found(format!("{node} is not a member")))?;
-        self.run_at(&member, Task::Drain(pb::DrainNodeRequest { node: node.get(), resume }), TASK_WITHIN).await.map(drop)
+        let done = self.run_at(&member, Task::Drain(request), TASK_WITHIN).await?;
+        if let Some(Done::Drained(drained)) = done { Ok(drained) } else { Err(wrong_answer()) }
     }
 }
 

@@ -241,7 +241,13 @@ impl Admin {
 
     /// Has one node serve nobody any more, or again; `node` is the one that has to be there, if that matters.
     pub fn drain<'a>(&'a self, endpoint: &'a str, node: Option<NodeId>, resume: bool) -> Asked<'a, pb::DrainNodeResponse> {
-        let request = pb::DrainNodeRequest { node: node.map_or(0, NodeId::get), resume };
+        let request = pb::DrainNodeRequest { node: node.map_or(0, NodeId::get), resume, until_resume: false };
+        self.at(endpoint, request, |node, request| node.drain_node(request).boxed())
+    }
+
+    /// Drains one node so that it stays drained through a restart.
+    pub fn drain_until_resume<'a>(&'a self, endpoint: &'a str, node: Option<NodeId>) -> Asked<'a, pb::DrainNodeResponse> {
+        let request = pb::DrainNodeRequest { node: node.map_or(0, NodeId::get), resume: false, until_resume: true };
         self.at(endpoint, request, |node, request| node.drain_node(request).boxed())
     }
 

@@ -88,6 +88,7 @@ fn looks(call: &str) -> bool {
             | "DescribeFileServer"
             | "ListSessions"
             | "ListSessionTraffic"
+            | "ListClientTraffic"
             | "DescribeFencing"
             | "ListCertificates"
             | "DescribeDomain"
@@ -145,7 +146,7 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.v1.LeaseService" | "tenure.v1.IntentService" | "tenure.v1.ActionService" => {
             matches!(role, Role::Server(_) | Role::Node(_))
         }
-        "tenure.v1.FileService" => call == "FindFile" && matches!(role, Role::Admin | Role::Viewer),
+        "tenure.v1.FileService" => call == "FindFile" && matches!(role, Role::Admin | Role::Viewer | Role::Node(_)),
         // Nodes ask each other who they are before there is a cluster.
         "tenure.v1.AdminService" if call == "Status" => true,
         "tenure.v1.ShareService" if call == "DescribeShares" => matches!(role, Role::Admin | Role::Viewer),

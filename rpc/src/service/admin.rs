@@ -88,9 +88,20 @@ impl Admin {
     }
 
     /// Has this node lead nobody and serve no SMB server, or takes that back.
-    async fn drain(&self, resume: bool) -> Result<pb::DrainNodeResponse, Status> {
+    async fn drain(&self, resume: bool, until_resume: bool) -> Result<pb::DrainNodeResponse, Status> {
+        let _alone = self.options.readiness.draining.lock().await;
         let own = self.options.node;
-        let what = if resume { format!("let {own} serve again") } else { format!("drain {own}") };
+        let was_until_resume = self.options.readiness.is_drained_until_resume();
+        // A pod drains itself before each stop, and that must not shorten an operator's drain.
+        let until_resume = !resume && (until_resume || was_until_resume);
+        let what = if resume {
+            format!("let {own} serve again")
+        } else if until_resume {
+            format!("drain {own} until it is resumed")
+        } else {
+            format!("drain {own}")
+        };
+        self.options.note_drain(until_resume).await?;
         let mut leader = self.coordinator.leader();
         let led = leader.borrow().as_ref().is_some_and(|(leader, _)| *leader == own);
         // Addresses go first, while the node's SMB server is still attached here and the leader does not change.
@@ -100,6 +111,7 @@ impl Admin {
             self.coordinator.may_lead(true).await.ok();
             let before = *self.options.readiness.drained().borrow();
             self.drain_pool(before).await;
+            self.options.note_drain(was_until_resume).await?;
             return Err(refusal);
         }
         self.options.readiness.drain(!resume);
@@ -108,7 +120,7 @@ impl Admin {
             members::next_leader(&mut leader, own, self.options.admin_timeout).await.ok();
         }
         let leader = leader.borrow().as_ref().map(|(leader, _)| leader.get());
-        Ok(pb::DrainNodeResponse { node: own.get(), leader })
+        Ok(pb::DrainNodeResponse { node: own.get(), leader, until_resume })
     }
 }
 
@@ -199,13 +211,13 @@ impl pb::admin_service_server::AdminService for Admin {
     }
 
     async fn drain_node(&self, request: Request<pb::DrainNodeRequest>) -> Result<Response<pb::DrainNodeResponse>, Status> {
-        let pb::DrainNodeRequest { node, resume } = request.into_inner();
+        let pb::DrainNodeRequest { node, resume, until_resume } = request.into_inner();
         let own = self.options.node;
         if node != 0 && node != own.get() {
             return Err(Status::failed_precondition(format!("this node is {own}: send the request to the target node")));
         }
         access::may_drain(own)?;
-        self.to_the_end(|this| async move { this.drain(resume).await }).await.map(Response::new)
+        self.to_the_end(|this| async move { this.drain(resume, until_resume).await }).await.map(Response::new)
     }
 
     async fn break_node(&self, request: Request<pb::BreakNodeRequest>) -> Result<Response<pb::BreakNodeResponse>, Status> {

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use files::waits::Waits;
-use files::{Audited, Fault, Share};
+use files::{Audited, ClientOfShare, Fault, Share};
 
 use super::Context;
 use crate::wire::{Command, HeaderFlags, NtStatus};
@@ -56,7 +56,9 @@ impl Context {
         let took = (!matches!(command, Command::ChangeNotify | Command::Lock)).then_some(took);
         share.traffic().count(took, fault);
         if let Some((session, took)) = self.session.as_ref().zip(took) {
-            session.usage.traffic.count(took, waits);
+            let client =
+                ClientOfShare { share: share.traffic(), user: session.user_name(), address: self.connection.origin.address };
+            session.usage.traffic.count(client, took, waits);
         }
         let refused = fault == Some(Fault::Denied);
         if refused && self.audited.is_empty() && share.config().audit {

@@ -152,15 +152,15 @@ impl Open {
         self.ask(caller, &write).await?;
         // Last, so that the data is as new as for a read.
         source.ask(caller, &Operation::Read { range: Some(ByteRange::new(from, length)) }).await?;
-        let (source, run) = (Arc::clone(&source.handle), run.to_vec());
+        let (source_handle, extents) = (Arc::clone(&source.handle), run.to_vec());
         let is_always_sparse = self.is_always_sparse();
         let copy = move |handle: &Handle| {
             if !is_always_sparse {
                 check_end(handle, to.saturating_add(length))?;
             }
             let mut copied = Copied::default();
-            for extent in run {
-                match handle.copy_from(&source, extent.from, extent.to, extent.length as usize) {
+            for extent in extents {
+                match handle.copy_from(&source_handle, extent.from, extent.to, extent.length as usize) {
                     Ok(true) => copied.extents += 1,
                     failed => {
                         copied.error = Some(failed.map_or_else(Error::File, |_| Error::BeyondSource));
@@ -172,6 +172,9 @@ impl Open {
         };
         let copied = self.make(caller, ChangePlan::new(&write, Cost::Long), asked, copy).await?;
         if copied.extents > 0 {
+            let bytes: usize = run[..copied.extents].iter().map(|extent| extent.length as usize).sum();
+            caller.count_read(&source.share, bytes);
+            caller.count_written(&self.share, bytes as u64);
             self.share.changes.tell(&[Event::written(&self.handle)]);
         }
         Ok(copied)

@@ -130,9 +130,18 @@ impl MountTable {
         self.0.into_iter().filter(|mount| mount.device == device).collect()
     }
 
+    fn mount_of(&self, path: &Path) -> Option<&MountEntry> {
+        self.0.iter().filter(|mount| path.starts_with(&mount.point)).max_by_key(|mount| mount.point.as_os_str().len())
+    }
+
+    /// True if this path, which has no symbolic links, is on CephFS.
+    pub fn is_on_ceph(&self, path: &Path) -> bool {
+        self.mount_of(path).is_some_and(|mount| mount.file_system == FileSystem::Ceph)
+    }
+
     /// The folder at a path, and then the folders that are mounted below it.
     pub(super) fn places(&self, path: &Path) -> Vec<Place> {
-        let own = self.0.iter().filter(|mount| path.starts_with(&mount.point)).max_by_key(|mount| mount.point.as_os_str().len());
+        let own = self.mount_of(path);
         let below = self.0.iter().filter(|mount| mount.point.starts_with(path) && mount.point != path);
         own.map(|mount| mount.place_of(path)).into_iter().chain(below.map(|mount| mount.place_of(&mount.point))).collect()
     }

@@ -20,22 +20,6 @@ pub(crate) struct Named {
 
 /// Asks the nodes' shares and the lease table. The table alone knows the files of other SMB servers, and those that were deleted on the host.
 pub(crate) async fn named(cluster: &Admin, written: &str, stale: bool) -> Result<Named, Failure> {
-    match as_written(cluster, written, stale).await {
-        // `tenure file list` writes the share's name before the path.
-        Err(missing @ Failure::Refused(_))
-            if written.contains(['/', '\\']) && file_path::is_relative(&file_path::parse(written)?) =>
-        {
-            as_written(cluster, &format!("//cluster/{written}"), stale)
-                .await
-                .ok()
-                .filter(|named| !named.existing.is_empty())
-                .ok_or(missing)
-        }
-        found => found,
-    }
-}
-
-async fn as_written(cluster: &Admin, written: &str, stale: bool) -> Result<Named, Failure> {
     let asked = file_path::parse(written)?;
     let by_name = async |name: &str| match name {
         "" => Ok(pb::WhoHasFileResponse::default()),
@@ -56,6 +40,7 @@ async fn as_written(cluster: &Admin, written: &str, stale: bool) -> Result<Named
     }
     let mut paths: Vec<&str> =
         found.places.iter().map(|place| &*place.path).chain((!found.has_shares).then_some(&*asked.path)).collect();
+    paths.sort_unstable();
     paths.dedup();
     for path in paths {
         let meant = |file: &pb::FileKey| found.places.iter().any(|place| place.volume == file.volume && place.path == path);
@@ -92,8 +77,8 @@ async fn in_shares(cluster: &Admin, asked: &pb::FindFileRequest) -> Result<pb::F
         }
     }
     // For each share, a node that could look counts before one that could not.
-    all.places.sort_by_key(|place| (place.volume, !place.problem.is_empty(), place.path.len()));
-    all.places.dedup_by_key(|place| place.volume);
+    all.places.sort_by_key(|place| (place.share.clone(), place.path.clone(), !place.problem.is_empty()));
+    all.places.dedup_by(|one, other| one.share == other.share && one.path == other.path);
     silent.filter(|_| !answered).map_or(Ok(all), |error| Err(Failure::unanswered(error)))
 }
 

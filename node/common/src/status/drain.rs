@@ -12,6 +12,16 @@ use crate::exit::Failure;
 const SHOWN_WITHIN: Duration = Duration::from_secs(4);
 const SURVEY_PAUSE: Duration = Duration::from_millis(100);
 
+/// The end of a drain, as words that follow "is drained".
+pub fn end_in_words(until_resume: bool) -> &'static str {
+    if until_resume { "until it is resumed, also through a restart" } else { "until it is resumed or restarts" }
+}
+
+/// Tells the operator that a node of an older version has drained in its own way.
+pub fn too_old_to_stay_drained(node: &str) -> String {
+    format!("{node} is drained only until it restarts, because its version knows no longer drain")
+}
+
 impl MemberReport {
     pub fn is_in_service(&self) -> bool {
         self.up && self.serving == Some(Ready::Yes.to_string())

@@ -6,9 +6,10 @@ use rpc::proto::v1 as pb;
 
 use crate::exit::Failure;
 
-const EXAMPLES: &str = r"write '\\nas\share\a.txt', smb://nas/share/a.txt, the path on a node, or the path within the share";
+const EXAMPLES: &str = r"write '\\nas\share\a.txt', smb://nas/share/a.txt, share/a.txt, or the path on a node";
 
-/// Reads a UNC path, an `smb://` address, a path of the host or a path within a share. The server's name does not matter, since a cluster has many.
+/// Takes the share out of a UNC path or an `smb://` address. The server's name does not matter, since
+/// a cluster has many. Any other path stays as it is, because only a node can tell its share.
 pub fn parse(written: &str) -> Result<pb::FindFileRequest, Failure> {
     let wrong = |why: &str| Failure::Usage(format!("'{written}' {why}: {EXAMPLES}"));
     // Explorer's "Copy as path" adds quotes, and the Security tab a mark of the writing direction.
@@ -21,13 +22,15 @@ pub fn parse(written: &str) -> Result<pb::FindFileRequest, Failure> {
     let in_share = |address: &str| {
         let mut names = address.split(['/', '\\']).filter(|name| !name.is_empty());
         let share = names.nth(1).ok_or_else(|| wrong("names no share"))?.to_owned();
-        Ok(pb::FindFileRequest { share, path: names.collect::<Vec<_>>().join("\\") })
+        Ok(pb::FindFileRequest { share, path: names.collect::<Vec<_>>().join("\\"), user: String::new() })
     };
-    let local = after(r"\\?\").unwrap_or(text).as_bytes();
-    if matches!(local, [letter, b':', b'\\' | b'/', ..] if letter.is_ascii_alphabetic()) {
-        Err(wrong("begins with a drive letter, which only its client knows ('net use' shows the share)"))
+    let without_share = |path: String| Ok(pb::FindFileRequest { path, ..Default::default() });
+    let local = after(r"\\?\").unwrap_or(text);
+    if files::after_drive(local).is_some() {
+        without_share(local.to_owned())
     } else if let Some(path) = after("file:///").filter(|path| !path.starts_with('/')) {
-        Ok(pb::FindFileRequest { share: String::new(), path: format!("/{}", decoded(path)?) })
+        let path = decoded(path)?;
+        without_share(if files::after_drive(&path).is_some() { path } else { format!("/{path}") })
     } else if let Some(address) = ["smb://", "cifs://", "file://"].into_iter().find_map(after) {
         // The user's name before the server's can hold an encoded backslash.
         let (_, path) = address.trim_start_matches('/').split_once('/').unwrap_or_default();
@@ -37,7 +40,7 @@ pub fn parse(written: &str) -> Result<pb::FindFileRequest, Failure> {
     } else if text.is_empty() {
         Err(wrong("is empty"))
     } else {
-        Ok(pb::FindFileRequest { share: String::new(), path: text.to_owned() })
+        without_share(text.to_owned())
     }
 }
 
@@ -54,7 +57,7 @@ pub fn existing(found: &pb::FindFileResponse) -> Vec<FileKey> {
 
 /// Says why no file was found, or why a node may have missed one. None if a file exists, and for a bare path where no node has shares.
 pub fn missing(asked: &pb::FindFileRequest, found: &pb::FindFileResponse) -> Option<Failure> {
-    let pb::FindFileRequest { share, path } = asked;
+    let pb::FindFileRequest { share, path, .. } = asked;
     if found.places.iter().any(|place| place.file.is_some()) {
         return None;
     }
@@ -64,13 +67,30 @@ pub fn missing(asked: &pb::FindFileRequest, found: &pb::FindFileResponse) -> Opt
             place.path, place.share, place.problem
         )));
     }
-    Some(Failure::Refused(match &found.places[..] {
+    let named = found.places.iter().find(|place| place.is_named);
+    Some(Failure::Refused(match named.map_or(&found.places[..], std::slice::from_ref) {
         [] if share.is_empty() => return None,
         [] if found.has_shares => format!("no such share: {share}"),
         [] => format!("no node can look into the share {share}, and no open file is called '{path}'"),
-        [place] => format!("no such file: the share {} has no '{}'", place.share, place.path),
+        [place] => format!("no such file: {}", lacks(place)),
         _ => format!("no such file: no share has '{path}'"),
     }))
+}
+
+/// The place as the list of open files has it: the share, a user's folder, and the path.
+pub fn listed(place: &pb::FilePlace) -> String {
+    let parts = [&*place.share, &place.home, &place.path_in_share].into_iter().filter(|part| !part.is_empty());
+    parts.collect::<Vec<_>>().join("/").replace('\\', "/")
+}
+
+fn lacks(place: &pb::FilePlace) -> String {
+    let share = &place.share;
+    if place.home.is_empty() {
+        // An older node sends only the path in the volume.
+        let path = if place.path_in_share.is_empty() { &place.path } else { &place.path_in_share };
+        return format!("the share {share} has no '{path}'");
+    }
+    format!("there is no '{}'. In the share {share}, a path begins with the user's folder", listed(place))
 }
 
 /// The file of the wire.
@@ -98,14 +118,13 @@ mod tests {
             assert_eq!((&*read.share, &*read.path), ("Files", r"a b\ä.txt"), "{written}");
         }
         assert_eq!(parse(r"\\nas\files\100%20.txt").expect("a path").path, "100%20.txt");
+        assert_eq!(parse("file:///P:/a%20b").expect("a path").path, "P:/a b");
         assert_eq!(parse("file:///srv/a%20b").expect("a path").path, "/srv/a b");
     }
 
     #[test]
     fn a_path_that_cannot_be_followed_is_refused_with_its_cause() {
-        for (written, cause) in
-            [(r"Z:\a.txt", "drive letter"), (r"\\nas", "no share"), ("smb://nas/a/%FF", "UTF-8"), (" ", "empty")]
-        {
+        for (written, cause) in [(r"\\nas", "no share"), ("smb://nas/a/%FF", "UTF-8"), (" ", "empty")] {
             assert!(parse(written).expect_err(written).to_string().contains(cause), "{written}");
         }
     }

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod fences;
+mod next_step;
 mod node;
 mod rule_level;
 mod shares;
@@ -14,7 +15,7 @@ use raft::types::NodeId;
 use serde::Serialize;
 use tenure_sdk::AdminError;
 
-pub use self::cluster::AFTER_A_LOSS;
+pub use self::next_step::AFTER_A_LOSS;
 pub use self::node::{LAG_MAX, SLOW, judge_expiry};
 pub use self::shares::{LISTED_MAX, works};
 pub use self::stopping::losses_by_a_stop;
@@ -44,6 +45,9 @@ pub struct Finding {
     /// The name of the check.
     pub check: &'static str,
     pub found: String,
+    /// The operator's next step, unless `found` has it already.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_step: Option<String>,
     /// The finding as a sentence for `status` and the pages. Without one, only `doctor` shows it.
     #[serde(skip)]
     notice: Option<String>,
@@ -97,7 +101,16 @@ impl Trouble {
 
 impl Finding {
     pub fn new(verdict: Verdict, subject: &str, check: &'static str, found: String) -> Finding {
-        Finding { verdict, subject: subject.to_owned(), check, found, notice: None, nameless_notice: None, trouble: None }
+        Finding {
+            verdict,
+            subject: subject.to_owned(),
+            check,
+            found,
+            next_step: None,
+            notice: None,
+            nameless_notice: None,
+            trouble: None,
+        }
     }
 
     pub fn of_node(verdict: Verdict, node: u64, check: &'static str, found: String) -> Finding {
@@ -132,6 +145,19 @@ impl Finding {
     fn public_notice(&self) -> Option<&str> {
         let notice = self.notice.as_deref()?;
         Some(self.nameless_notice.as_deref().unwrap_or(notice))
+    }
+
+    /// Ends the notices with the next step. Whatever degrades the cluster gets a notice.
+    fn with_next_step(mut self) -> Finding {
+        if self.degrades() && self.notice.is_none() {
+            let on_node = if self.subject == "cluster" { String::new() } else { format!("on {}, ", self.subject) };
+            self.notice = Some(format!("{on_node}{}", self.found));
+        }
+        let Some(step) = next_step::of(&self) else { return self };
+        for sentence in [&mut self.notice, &mut self.nameless_notice].into_iter().flatten() {
+            *sentence = format!("{}. {step}", sentence.trim_end_matches('.'));
+        }
+        Finding { next_step: Some(step), ..self }
     }
 
     fn degrading(self, trouble: Trouble, item: impl Into<String>) -> Finding {
@@ -173,7 +199,7 @@ pub(super) fn judge(report: &ClusterReport, answers: &Answers, now: u64) -> Heal
         findings.push(finding.degrading(Trouble::Incomplete, NodeId::new(*id).to_string()));
     }
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.verdict));
-    Health { findings }
+    Health { findings: findings.into_iter().map(Finding::with_next_step).collect() }
 }
 
 impl Health {

@@ -62,6 +62,20 @@ impl TrafficReport {
     }
 }
 
+/// User, address, node, share and traffic of the `limit` clients that wait the most. Each client
+/// comes with the name of its node.
+pub fn client_rows(clients: Vec<(String, pb::ClientTraffic)>, limit: usize) -> Vec<Vec<String>> {
+    let with_report =
+        |(node, client): (String, pb::ClientTraffic)| (TrafficReport::of(&client.sums.unwrap_or_default()), node, client);
+    let mut clients: Vec<_> = clients.into_iter().map(with_report).collect();
+    clients.sort_by(|one, other| TrafficReport::load(Some(&other.0)).total_cmp(&TrafficReport::load(Some(&one.0))));
+    let row = |(report, node, client): (TrafficReport, String, pb::ClientTraffic)| {
+        let user = if client.user.is_empty() { "NFS client".to_owned() } else { client.user };
+        [user, client.address, node, client.share].into_iter().chain(TrafficReport::cells(Some(&report))).collect()
+    };
+    clients.into_iter().take(limit).map(row).collect()
+}
+
 /// The traffic of a node's sessions up to the one with the id `last`. If the node does not answer, its sessions are listed without it.
 pub(super) async fn of_node(cluster: &Admin, address: &str, last: u64) -> BTreeMap<u64, TrafficReport> {
     let (mut reports, mut after) = (BTreeMap::new(), 0);

@@ -90,15 +90,6 @@ impl SessionsReport {
         Some(if has_one_user { format!("{} at {}", first.user, first.address) } else { first.address.clone() })
     }
 
-    /// The sessions that have waited lately, and that use this share. An empty name means any share.
-    #[must_use]
-    pub fn waiting_on(mut self, share: &str) -> SessionsReport {
-        let uses_share =
-            |session: &SessionReport| share.is_empty() || session.shares.iter().any(|own| lease::case::same(own, share));
-        self.sessions.retain(|session| uses_share(session) && TrafficReport::load(session.traffic.as_ref()) > 0.0);
-        self
-    }
-
     /// The `limit` sessions that wait the most, in that order.
     #[must_use]
     pub fn busiest(mut self, limit: usize) -> SessionsReport {
@@ -110,7 +101,7 @@ impl SessionsReport {
     }
 
     /// User, address, node, shares, opens and traffic of each session.
-    pub fn traffic_rows(&self) -> impl Iterator<Item = Vec<String>> {
+    fn traffic_rows(&self) -> impl Iterator<Item = Vec<String>> {
         self.sessions.iter().map(|SessionReport { user, address, node, shares, opens, traffic, .. }| {
             let who = [user.clone(), address.clone(), node.clone(), shares.join(", "), opens.to_string()];
             [who, TrafficReport::cells(traffic.as_ref())].concat()

@@ -72,6 +72,16 @@ impl ClusterShare {
         all.into_values().collect()
     }
 
+    /// The nodes that serve the share, and those that should and do not.
+    pub fn served_in_words(&self) -> String {
+        let named = |nodes: &[String]| if nodes.len() > NAMED_MAX { count(nodes.len() as u64, "node") } else { nodes.join(", ") };
+        match (&self.served_by[..], &self.not_served_by[..]) {
+            ([], _) => "no node".to_owned(),
+            (serving, []) => named(serving),
+            (serving, lacking) => format!("{} (not {})", named(serving), named(lacking)),
+        }
+    }
+
     /// Records that no node serves the share, although nodes have its folder.
     pub(super) fn mark_unserved(&mut self) {
         self.not_served_by.append(&mut self.served_by);
@@ -94,12 +104,6 @@ impl ClusterShare {
 
     /// Name, serving nodes, size, free space, percentage used, fence and connections.
     pub fn row(&self) -> Vec<String> {
-        let named = |nodes: &[String]| if nodes.len() > NAMED_MAX { count(nodes.len() as u64, "node") } else { nodes.join(", ") };
-        let served = match (&self.served_by[..], &self.not_served_by[..]) {
-            ([], _) => "no node".to_owned(),
-            (serving, []) => named(serving),
-            (serving, lacking) => format!("{} (not {})", named(serving), named(lacking)),
-        };
         let fence = match self.fenced {
             Some(true) => "yes",
             Some(false) => "NO",
@@ -109,7 +113,7 @@ impl ClusterShare {
         let full = self.percent_full().map_or_else(|| "-".to_owned(), |percent| format!("{percent} %"));
         vec![
             self.name.clone(),
-            served,
+            self.served_in_words(),
             size(self.size_bytes),
             size(self.free_bytes),
             full,

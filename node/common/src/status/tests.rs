@@ -13,6 +13,7 @@ fn member(node: &str, role: &str, up: bool) -> MemberReport {
         lag: up.then_some(0),
         version: up.then(|| "0.1.0".to_owned()),
         serving: up.then(|| "ready".to_owned()),
+        drained_until_resume: false,
         uptime_ms: up.then_some(1000),
         shares: Vec::new(),
         addresses: Vec::new(),
@@ -89,7 +90,10 @@ fn the_table_names_each_member() {
     assert!(lines[2].starts_with("NODE  ADDRESS"), "{text}");
     assert!(lines[3].starts_with("n1 ") && lines[3].contains("leader"), "{text}");
     assert!(lines[4].starts_with("n2 ") && lines[4].contains("voter (down)"), "{text}");
-    assert_eq!(lines[6], "BAD: n2 does not answer at n2:7101. Check its machine, and the network between the nodes.");
+    assert_eq!(
+        lines[6],
+        "BAD: n2 does not answer at n2:7101. Start its machine and its service tenure, or mend the network to it."
+    );
     assert_eq!(
         lines[8],
         "2 leases on 1 file, 1 break in flight, 0 opens parked; 0 opens in 0 sessions of 0 clients on 0 SMB servers"

@@ -8,6 +8,7 @@ use files::TrafficTotals;
 use futures::future::join_all;
 use lease::{OpenId, Order};
 use raft::Consistency;
+use rpc::limits::PAGE_SIZE_MAX;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::traffic_service_server::TrafficService;
 use tenure_catalog::{Kind, Record, key, quoted};
@@ -51,6 +52,10 @@ impl TrafficService for Service {
         let sessions = self.0.clients().map(|clients| clients.traffic(after, page_size)).unwrap_or_default();
         Ok(Response::new(pb::ListSessionTrafficResponse { sessions }))
     }
+
+    async fn list_client_traffic(&self, request: Request<pb::ListClientTrafficRequest>) -> Answer<pb::ListClientTrafficResponse> {
+        Ok(Response::new(self.0.client_traffic(&request.into_inner())))
+    }
 }
 
 impl CatalogNode {
@@ -72,6 +77,7 @@ impl CatalogNode {
             let known = std::mem::take(&mut activity.shares);
             let mut by_share = Vec::new();
             for slot in front.shares.iter() {
+                slot.traffic().forget_former_clients();
                 let (id, now) = (slot.config().share.get(), slot.traffic().totals());
                 let before = known.get(&id).map(|(totals, _)| *totals).unwrap_or_default();
                 let sample = pb::TrafficSample {
@@ -91,6 +97,18 @@ impl CatalogNode {
             }
             activity.samples.push_back(all);
         }
+    }
+
+    /// Carries out `ListClientTraffic`.
+    pub(crate) fn client_traffic(&self, request: &pb::ListClientTrafficRequest) -> pb::ListClientTrafficResponse {
+        let share = request.share.trim();
+        let slots = self.front.iter().flat_map(|front| front.shares.iter());
+        let wanted = slots.filter(|slot| share.is_empty() || lease::case::same(&slot.config().name, share));
+        let mut clients: Vec<_> = wanted.flat_map(|slot| slot.traffic().clients(&slot.config().name)).collect();
+        let load = |sums: pb::SessionTraffic| u128::from(sums.total_micros) * 1_000_000 / u128::from(sums.period_micros.max(1));
+        clients.sort_by_key(|client| std::cmp::Reverse(client.sums.map(load)));
+        clients.truncate(if request.limit == 0 { PAGE_SIZE_MAX } else { request.limit.min(PAGE_SIZE_MAX) } as usize);
+        pb::ListClientTrafficResponse { clients }
     }
 
     /// Carries out `ReadTrafficHistory`. The answer is empty if this node does not list the share.

@@ -1,6 +1,7 @@
 //! Makes a change of the catalog: this node checks it against the newest version, and the table makes it only if that version still holds.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use raft::Consistency;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use tenure_catalog::history::Author;
-use tenure_catalog::{Capacity, Draft, HELP_DESK_SINCE, Kind, OWN_DOMAIN, Record, Refusal, differences, document, key, quoted};
+use tenure_catalog::{Draft, HELP_DESK_SINCE, Kind, OWN_DOMAIN, Record, Refusal, differences, document, key, quoted};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::Status;
 
@@ -80,6 +81,15 @@ pub(crate) struct ChangeOptions {
     /// The node plans the change, and neither makes it nor asks the members. They would refuse a new
     /// share whose folder is not made yet.
     pub(crate) plans_only: bool,
+    /// The plan warns that the node makes this folder, in case its path has a typing mistake.
+    pub(crate) new_folder: Option<PathBuf>,
+}
+
+impl ChangeOptions {
+    /// The user whose password the help desk sets with this change.
+    pub(super) fn reset_user(&self) -> Option<&str> {
+        if let Some(Premise::OrdinaryUser(name)) = &self.premise { Some(name) } else { None }
+    }
 }
 
 async fn pause() {
@@ -242,7 +252,7 @@ impl CatalogNode {
         }
         let request = pb::AwaitCatalogRequest { version: response.version, shares: shares.to_vec() };
         let (problems, lagging) = self.await_members(request).await;
-        response.warnings.extend(problems.into_iter().chain(self.unenforced_sizes(before, shares)));
+        response.warnings.extend(problems);
         response.lagging = lagging;
         let change = if let Edit::Asked(change) = edit { Some(change) } else { None };
         // A second `user disable` changes no record, and still has to close the opens.
@@ -255,19 +265,6 @@ impl CatalogNode {
                 "a disabled, denied or removed user may still have open files ({why}): run tenure session end --user NAME"
             ));
         }
-    }
-
-    /// A warning for each of these shares that has got a new size which its file system does not enforce.
-    fn unenforced_sizes(&self, before: &Catalog, shares: &[u64]) -> Vec<String> {
-        let slots = shares.iter().filter_map(|id| self.front.as_ref()?.shares.with_id(*id)).filter(|slot| slot.only_shows_size());
-        let size_before = |name: &str| Record::find(before, Kind::Share, name)?.parsed("size").map(|Capacity(bytes)| bytes);
-        let changed =
-            slots.map(|slot| slot.config()).filter(|share| share.size.is_some() && share.size != size_before(&share.name));
-        changed
-            .map(|share| {
-                format!("the size of share {} is only shown to clients, and not enforced: that takes CephFS", quoted(&share.name))
-            })
-            .collect()
     }
 
     /// Drafts, checks and plans an operator's change.
@@ -297,7 +294,7 @@ impl CatalogNode {
         let own_domain = if draft.changes_id_map() { self.own_domain().await } else { None };
         let mut found = self.look_up_names(draft.foreign_names()).await?;
         found.extend(own_domain.map(|sid| (OWN_DOMAIN.to_owned(), sid)));
-        let (draft, checked, has_secret, mut warnings, (differences, differences_count)) = aside(move || {
+        let (mut draft, checked, has_secret, mut warnings, (differences, differences_count)) = aside(move || {
             draft.resolve(&found)?;
             if draft.changes_id_map() {
                 draft.check_id_map(&found, &host_ids())?;
@@ -321,9 +318,11 @@ impl CatalogNode {
         if !imports && !options.plans_only && !checked.is_empty() {
             warnings.extend(self.check_with_members(checked, &draft).await?);
         }
+        self.note_slips_of_storage(&mut draft, options.new_folder.as_deref()).await;
         let outcome = pb::ChangeCatalogResponse { differences, differences_count, warnings, ..Default::default() };
+        let values = Vec::from_iter(options.reset_user().and_then(|name| plans::new_password(&draft, name)));
         let author = author.clone();
-        aside(move || Drafted::complete(draft, Drafted { outcome, shares, ..Drafted::default() }, &author, imports)).await
+        aside(move || Drafted::complete(draft, Drafted { outcome, shares, values, ..Drafted::default() }, &author, imports)).await
     }
 
     fn edit(&self, draft: &mut Draft, edit: &Edit) -> Result<(), Refusal> {

@@ -188,7 +188,10 @@ impl CatalogNode {
             return Ok(added);
         }
 
-        let planned = self.change_audited(change.clone(), ChangeOptions { plans_only: true, ..ChangeOptions::default() }).await?;
+        // A command has asked for the folder with `--mkdir`, but a page has no such flag.
+        let may_be_mistyped = has_explicit_path && rpc::calling_person().is_some();
+        let options = ChangeOptions { new_folder: may_be_mistyped.then(|| path.to_owned()), ..ChangeOptions::default() };
+        let planned = self.change_audited(change.clone(), ChangeOptions { plans_only: true, ..options.clone() }).await?;
         let gid = match owning_group {
             Some(group) => Some(self.gid_of(group).await?),
             None => None,
@@ -200,7 +203,7 @@ impl CatalogNode {
         let folder = NewFolder { path: path.to_owned(), gid };
         folder.make().await.map_err(refused)?;
         tracing::info!(target: "audit", folder = %path.display(), who = rpc::caller_name(), "the node has made the folder of a share");
-        let added = self.change_audited(change, ChangeOptions::default()).await;
+        let added = self.change_audited(change, options).await;
         let is_refused = match &added {
             Ok(added) => added.awaits_consent != 0,
             // After DEADLINE_EXCEEDED the change may still be made, so its folder has to stay.

@@ -8,7 +8,7 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::plan_service_server::PlanService;
 use tenure_catalog::history::{self, Author};
 use tenure_catalog::plan::Plan;
-use tenure_catalog::{ChangedValues, Draft, changed_values};
+use tenure_catalog::{ChangedValues, Draft, Kind, changed_values, quoted};
 use tonic::{Request, Response, Status};
 
 use super::service::{Answer, Service, described};
@@ -31,13 +31,16 @@ pub(super) struct Drafted {
 }
 
 impl Drafted {
-    /// Plans a checked change, and adds it to the history.
+    /// Plans a checked change, and adds it to the history. Values that `drafted` has already count
+    /// even if no record changes.
     pub(super) fn complete(mut draft: Draft, mut drafted: Drafted, author: &Author, imports: bool) -> (Draft, Drafted) {
         // The nodes have followed their files so far, so an import gives nobody a right.
         if !imports {
             drafted.plan = Plan::of(&draft);
         }
-        drafted.values = changed_values(&draft);
+        if drafted.values.is_empty() {
+            drafted.values = changed_values(&draft);
+        }
         drafted.consent = drafted.plan.consent(&draft, &drafted.values);
         if imports || !drafted.values.is_empty() {
             match draft.add_to_history(author, &drafted.values) {
@@ -48,6 +51,13 @@ impl Drafted {
         }
         (draft, drafted)
     }
+}
+
+/// The history's line for a reset. A reset to the present password gets it too, or else the help desk
+/// could confirm a guess without a trace.
+pub(super) fn new_password(draft: &Draft, user: &str) -> Option<ChangedValues> {
+    let user = draft.get(Kind::User, user)?;
+    Some(ChangedValues { record: format!("changed {user}"), values: "password_hash: set".to_owned() })
 }
 
 /// Writes one line for each record that a change has altered.
@@ -66,9 +76,10 @@ impl CatalogNode {
         options: ChangeOptions,
     ) -> Result<pb::ChangeWithPlanResponse, Status> {
         let asked = request.change.as_ref();
-        let what = match request.undo {
-            0 => described(asked.and_then(|asked| asked.change.as_ref())),
-            number => format!("undo change {number}"),
+        let what = match (request.undo, options.reset_user()) {
+            (0, None) => described(asked.and_then(|asked| asked.change.as_ref())),
+            (0, Some(user)) => format!("{} user {}", history::RESET, quoted(user)),
+            (number, _) => format!("undo change {number}"),
         };
         if options.plans_only || asked.is_some_and(|asked| asked.dry_run) {
             return self.change(request, what, options).await;

@@ -144,6 +144,12 @@ impl FenceNode {
         Ok(pb::TestFenceResponse { number: fencing.fences + u64::from(fencing.phase != FencePhase::UnderWay) })
     }
 
+    /// Carries out `ConfirmFence`.
+    pub(crate) async fn confirm_audited(self: &Arc<Self>, node: NodeId, reason: String) -> Answer<pb::ConfirmFenceResponse> {
+        let own = Arc::clone(self);
+        self.catalog.audited((format!("confirm that {node} is off"), reason), move |_| async move { own.confirm(node).await }).await
+    }
+
     async fn confirm(&self, node: NodeId) -> Result<pb::ConfirmFenceResponse, Status> {
         let (server, fencing, _) = self.server_of(node).await?;
         if fencing.quarantine.is_none() && fencing.phase != FencePhase::UnderWay {
@@ -174,12 +180,8 @@ impl FenceService for Service {
     }
 
     async fn confirm_fence(&self, request: Request<pb::ConfirmFenceRequest>) -> Answer<pb::ConfirmFenceResponse> {
-        let (pb::ConfirmFenceRequest { node, reason }, own) = (request.into_inner(), Arc::clone(&self.0));
-        let node = convert::node_id("node", node)?;
-        self.0
-            .catalog
-            .audited((format!("confirm that {node} is off"), reason), move |_| async move { own.confirm(node).await })
-            .await
+        let pb::ConfirmFenceRequest { node, reason } = request.into_inner();
+        self.0.confirm_audited(convert::node_id("node", node)?, reason).await
     }
 
     async fn await_calls(&self, request: Request<pb::AwaitCallsRequest>) -> Answer<pb::AwaitCallsResponse> {

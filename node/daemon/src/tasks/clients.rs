@@ -11,13 +11,14 @@ use futures::{StreamExt as _, stream};
 use lease::{Access, NlmLocks, OpenId, View, case};
 use raft::{Consistency, MemberStatus};
 use rpc::proto::v1 as pb;
-use tenure_catalog::quoted;
+use tenure_catalog::{Kind, Record, quoted};
 use tenure_common::output::{count, some_of};
 use tenure_common::status::file_path;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Status};
 use unicode_normalization::UnicodeNormalization as _;
 
+use super::spellings::Spellings;
 use crate::catalog::CatalogNode;
 
 const OPENS_PER_PAGE: u32 = 5000;
@@ -41,6 +42,7 @@ pub(super) struct Search {
     text: String,
     /// The path has to contain each of these. They are as [`comparable`] gives them.
     words: Vec<String>,
+    spellings: Spellings,
 }
 
 /// A path in one case and one Unicode form, with one kind of separator, and without the characters
@@ -50,27 +52,26 @@ fn comparable(path: &str) -> String {
 }
 
 impl Search {
-    pub(super) fn new(wanted: pb::ListOpenFilesRequest, text: &str) -> Search {
-        // The share's name is matched apart from the path. In a share of homes, the listed path has
-        // the user's folder between the two.
-        let path = file_path::parse(text).map(|parsed| format!("{} {}", parsed.share, parsed.path));
+    fn new(wanted: pb::ListOpenFilesRequest, text: &str, spellings: Spellings) -> Search {
+        let in_words = |pb::FindFileRequest { share, path, .. }| format!("{share} {}", files::after_drive(&path).unwrap_or(&path));
+        let path = file_path::parse(text).map(in_words);
         let comparable = comparable(path.as_deref().unwrap_or(text));
         let words = comparable.split([' ', '*']).map(|word| word.trim_matches('\\'));
         let words = words.filter(|word| !word.is_empty()).map(str::to_owned).collect();
-        Search { wanted, text: text.to_owned(), words }
+        Search { wanted, text: text.to_owned(), words, spellings }
     }
 
     fn finds(&self, open: &pb::OpenFileEntry) -> bool {
         let user = self.wanted.user.trim();
         let is_of_user = means_user(user, &open.user) || is_of_nfs_client(user, open);
-        let has_text = || {
-            let path = comparable(&open.path);
+        let has_text = |path: &str| {
+            let path = comparable(path);
             self.words.iter().all(|word| path.contains(word))
         };
         open.id > self.wanted.after
             && is_of_user
-            && is_at_or_below(&self.wanted.below, &open.path)
-            && (self.words.is_empty() || has_text())
+            && self.spellings.any(&open.path, |path| is_at_or_below(&self.wanted.below, path))
+            && (self.words.is_empty() || self.spellings.any(&open.path, has_text))
     }
 
     fn page_size(&self) -> usize {
@@ -103,6 +104,11 @@ fn meant_user<'a>(name: &'a str, connected: &BTreeSet<&'a str>) -> Result<&'a st
 }
 
 impl CatalogNode {
+    pub(super) fn search(&self, wanted: pb::ListOpenFilesRequest, text: &str) -> Search {
+        let catalog = self.applied();
+        Search::new(wanted, text, Spellings::of(Record::all(&catalog, Kind::Share)))
+    }
+
     /// One page of the opens of this node's clients.
     pub(super) async fn own_open_files(&self, search: &Search) -> Result<pb::ListOpenFilesResponse, Status> {
         let Some((front, clients)) = self.front().zip(self.clients()) else { return Ok(pb::ListOpenFilesResponse::default()) };
@@ -134,18 +140,17 @@ impl CatalogNode {
         may_serve.then(|| format!("sessions or open files of {} may be left out: {why}", member.node))
     }
 
-    /// Reads `share/folder`, a UNC path or an `smb://` address. Fails if there is no such share.
-    async fn folder_in_share(&self, written: &str) -> Result<String, Status> {
-        let parsed = file_path::parse(written).map_err(|failure| Status::invalid_argument(failure.to_string()))?;
-        let path = format!("{}/{}", parsed.share, parsed.path);
-        if let Some(share) = path.split(['/', '\\']).find(|name| !name.is_empty()) {
-            let advise = |status: Status| {
-                let advice = if status.code() == Code::NotFound { ". Write the path as SHARE/FOLDER" } else { "" };
-                Status::new(status.code(), format!("{}{advice}", status.message()))
-            };
-            self.share_named(share).await.map_err(advise)?;
+    /// Rewrites the text of a search if it is a whole path that names a share. Any other text stays,
+    /// because it may be a part of a path.
+    async fn as_listed(&self, text: &str) -> Result<String, Status> {
+        if file_path::parse(text).is_ok_and(|parsed| !file_path::is_relative(&parsed)) {
+            match self.place_of(text, "").await {
+                Ok(place) if place.is_named => return Ok(file_path::listed(&place)),
+                Err(status) if !matches!(status.code(), Code::NotFound | Code::InvalidArgument) => return Err(status),
+                Ok(_) | Err(_) => {}
+            }
         }
-        Ok(path)
+        Ok(text.to_owned())
     }
 
     /// One page of the opens of a member's clients.
@@ -166,10 +171,10 @@ impl CatalogNode {
         text: &str,
     ) -> Result<pb::ListOpenFilesResponse, Status> {
         if !wanted.below.trim().is_empty() {
-            wanted.below = self.folder_in_share(&wanted.below).await?;
+            wanted.below = file_path::listed(&self.place_of(&wanted.below, "").await?);
         }
         let members = self.members().await?;
-        let search = Search::new(wanted, text);
+        let search = self.search(wanted, &self.as_listed(text).await?);
         let asked = members.iter().map(|member| self.open_files_at(member, &search));
         let (mut live, mut more, mut problems) = (Vec::new(), false, Vec::new());
         for (member, answer) in members.iter().zip(join_all(asked).await) {
@@ -287,12 +292,12 @@ impl CatalogNode {
 
 #[cfg(test)]
 mod tests {
-    use super::{Search, meant_user, pb};
+    use super::{Search, Spellings, meant_user, pb};
 
     #[test]
     fn a_search_takes_a_name_as_people_have_it() {
         let open = pb::OpenFileEntry { id: 1, path: "plans\\Mu\u{308}ller\\Budget 2026.xlsx".to_owned(), ..Default::default() };
-        let finds = |text| Search::new(pb::ListOpenFilesRequest::default(), text).finds(&open);
+        let finds = |text| Search::new(pb::ListOpenFilesRequest::default(), text, Spellings::default()).finds(&open);
         for text in
             ["", "MÜLLER/bud", "*.xlsx", "2026 budget", r#""\\nas\plans\Müller\Budget 2026.xlsx""#, "smb://nas/plans/M%C3%BCller"]
         {

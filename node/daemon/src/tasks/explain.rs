@@ -13,7 +13,6 @@ use identity::domain::{Query, SidType, look_up};
 use identity::{Accounts, Token};
 use rpc::proto::v1 as pb;
 use tenure_catalog::{Kind, Record, key, quoted};
-use tenure_common::status::file_path;
 use tonic::{Code, Status};
 
 use super::status_of;
@@ -55,11 +54,8 @@ async fn find_user(accounts: Accounts<'_>, written: &str) -> Result<User, Status
 }
 
 /// Returns a sentence for each key of the share that restricts clients regardless of their user.
-fn demands_on_clients(share: &Record, address: Option<IpAddr>) -> Vec<String> {
+fn demands_on_clients(share: &Record) -> Vec<String> {
     let mut notes = Vec::new();
-    if address.is_none() && share.text(key::HOSTS).is_some() {
-        notes.push(format!("The share's key hosts admits only clients in {}.", share.list(key::HOSTS).join(", ")));
-    }
     if share.flag(key::ENCRYPT) {
         notes.push("The share has encrypt=true, so it refuses a client that cannot encrypt.".to_owned());
     }
@@ -70,6 +66,21 @@ fn demands_on_clients(share: &Record, address: Option<IpAddr>) -> Vec<String> {
         ));
     }
     notes
+}
+
+/// Turns each `yes` into `partly` if the share admits only some addresses.
+fn depend_on_address(share: &Record, verdicts: &mut [pb::AccessVerdict]) {
+    if share.text(key::HOSTS).is_none() {
+        return;
+    }
+    let hosts = share.list(key::HOSTS).join(", ");
+    for verdict in verdicts.iter_mut().filter(|verdict| verdict.verdict != "no") {
+        verdict.reason = format!("It depends on the address: the key hosts admits only {hosts}. From there: {}", verdict.reason);
+        if verdict.verdict == "yes" {
+            "partly".clone_into(&mut verdict.verdict);
+            "key".clone_into(&mut verdict.cause);
+        }
+    }
 }
 
 impl CatalogNode {
@@ -86,30 +97,11 @@ impl CatalogNode {
             }
         };
         let (share, path) = self.share_and_path(&request.path, request.user.trim()).await?;
-        self.follow_newest().await?;
         let front = self.front().filter(|front| front.shares.named(&share.name).is_some_and(|slot| slot.is_working()));
         let Some(front) = front else { return self.forward_explanation(request).await };
         let explained = Box::pin(self.explain_here(front, (&share, &path), request.user.trim(), address));
         let hangs = |_| Status::failed_precondition("the storage or the domain does not answer: tenure doctor says which");
         tokio::time::timeout(EXPLAINED_WITHIN, explained).await.map_err(hangs)?
-    }
-
-    /// Reads `share/folder/file`, a UNC path or an `smb://` address. The path gets backslashes.
-    async fn share_and_path(&self, written: &str, user: &str) -> Result<(Record, String), Status> {
-        let parsed = file_path::parse(written).map_err(|failure| Status::invalid_argument(failure.to_string()))?;
-        let whole = format!("{}/{}", parsed.share, parsed.path);
-        let mut names = whole.split(['/', '\\']).filter(|name| !["", "."].contains(name));
-        let name = names.next().unwrap_or_default();
-        let share = match self.share_named(name).await {
-            Err(status) if status.code() == Code::NotFound => {
-                // With the key `homes`, the user's name also works as a share's name.
-                let is_own_name = user.rsplit('\\').next().is_some_and(|user| lease::case::same(user, name));
-                let homes = Record::all(&self.applied(), Kind::Share).find(|share| is_own_name && share.text(key::HOMES).is_some());
-                homes.ok_or_else(|| Status::not_found(format!("{}. Write the path as SHARE/FOLDER/FILE", status.message())))?
-            }
-            found => found?,
-        };
-        Ok((share, names.collect::<Vec<_>>().join("\\")))
     }
 
     async fn explain_here(
@@ -120,7 +112,9 @@ impl CatalogNode {
         address: Option<IpAddr>,
     ) -> Result<pb::ExplainAccessResponse, Status> {
         let user = find_user(front.accounts(), user).await?;
-        let mut notes = demands_on_clients(share, address);
+        let mut notes = demands_on_clients(share);
+        let whole = format!("{}/{}", share.name, path.replace('\\', "/"));
+        notes.push(format!("This is about {}.", whole.trim_end_matches('/')));
         if let Some(record) = Record::find(&self.applied(), Kind::User, &user.name) {
             let groups = if record.list("groups").is_empty() { "no group".to_owned() } else { record.list("groups").join(", ") };
             notes.insert(0, format!("{} is in {groups}.", user.name));
@@ -142,6 +136,9 @@ impl CatalogNode {
             explained.map_err(|error| Status::failed_precondition(format!("cannot read the file's permissions: {error}")))?;
         if let Some(file) = explained.file {
             self.apply_conflicts(front.accounts(), file, &mut explained.verdicts).await?;
+        }
+        if address.is_none() {
+            depend_on_address(share, &mut explained.verdicts);
         }
         Ok(pb::ExplainAccessResponse { verdicts: explained.verdicts, notes })
     }

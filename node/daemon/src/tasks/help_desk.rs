@@ -7,7 +7,6 @@ use rpc::proto::v1 as pb;
 use rpc::proto::v1::help_desk_service_server::HelpDeskService;
 use tonic::{Request, Response, Status};
 
-use super::clients::Search;
 use super::status_of;
 use crate::catalog::CatalogNode;
 use crate::catalog::service::{Answer, Service};
@@ -44,7 +43,7 @@ impl HelpDeskService for Service {
         let pb::SearchOpenFilesRequest { page, text, is_forwarded } = request.into_inner();
         let wanted = page.unwrap_or_default();
         let page = if is_forwarded {
-            self.0.own_open_files(&Search::new(wanted, &text)).await?
+            self.0.own_open_files(&self.0.search(wanted, &text)).await?
         } else {
             self.0.open_files(wanted, &text).await?
         };

@@ -223,7 +223,7 @@ fn servers(shown: &Shown, report: Option<&ClusterReport>) -> Markup {
     section("SMB servers", &["server", "state", "attached to", "sessions#"], rows)
 }
 
-fn events(events: &[Event]) -> Markup {
+pub(crate) fn events(events: &[Event]) -> Markup {
     // The other kinds of event name files and people.
     let is_public =
         |event: &&Event| matches!(event.kind, EventKind::Leader | EventKind::Member | EventKind::Node | EventKind::Server);

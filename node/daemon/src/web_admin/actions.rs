@@ -11,14 +11,15 @@ use rpc::proto::v1::change_catalog_request::Change;
 use rpc::proto::v1::file_server_service_server::FileServerService as _;
 use rpc::proto::v1::management_service_server::ManagementService as _;
 use tenure_catalog::{Kind, Record, Type, key, quoted, trimmed_name};
-use tenure_common::output::Report as _;
-use tenure_common::status::drain::{check_after_drain, stays_drained, survey_until};
+use tenure_common::output::{Report as _, count};
+use tenure_common::status::drain::{check_after_drain, end_in_words, stays_drained, survey_until, too_old_to_stay_drained};
 use tenure_common::status::tasks::EndedSessions;
 use tenure_common::status::{ClusterReport, MemberReport, unfenced};
-use tonic::{Request, Status};
+use tonic::{Request, Response, Status};
 
 use super::form::{Action, Fields, url};
 use super::frame::{Visit, link, success};
+use super::nodes::UNTIL_RESUME;
 use super::record_form::{PASSWORD_FIELDS, field_names, new_password_in, shown_value};
 use super::{changes, new_share, records};
 use crate::catalog::{CatalogNode, ChangeOptions, Premise};
@@ -104,10 +105,11 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
             let ended = EndedSessions::from(service.end_user_sessions(Request::new(request)).await?.into_inner());
             success(&ended.for_people(), &ended.problems)
         }
-        Action::Drain => return Box::pin(drain(visit, form.get("node").parse().map_err(|_| malformed("node"))?)).await,
+        Action::Drain => return Box::pin(drain(visit, node_in(form)?, form.find(UNTIL_RESUME).is_some())).await,
+        Action::ConfirmFence => Box::pin(confirm_fence(visit, node_in(form)?)).await?,
         Action::Resume => {
-            let node: NodeId = form.get("node").parse().map_err(|_| malformed("node"))?;
-            let resume = move |own: Arc<CatalogNode>| async move { own.drain_member(node, true).await };
+            let node = node_in(form)?;
+            let resume = move |own: Arc<CatalogNode>| async move { own.drain_member(resumption(node)).await };
             visit.site.node().audited((format!("ask {node} to resume"), String::new()), resume).await?;
             // Wait until the node serves, so that the page shows its new state.
             let serves = |report: &ClusterReport| report.member(&node.to_string()).is_none_or(MemberReport::is_in_service);
@@ -119,34 +121,55 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
     }))
 }
 
+fn node_in(form: &Fields) -> Result<NodeId, Status> {
+    form.get("node").parse().map_err(|_| malformed("node"))
+}
+
+fn resumption(node: NodeId) -> pb::DrainNodeRequest {
+    pb::DrainNodeRequest { node: node.get(), resume: true, until_resume: false }
+}
+
+async fn confirm_fence(visit: &Visit<'_>, node: NodeId) -> Result<Markup, Status> {
+    // The page may be older than the node's return.
+    if visit.site.surveyor.survey().await?.member(&node.to_string()).is_some_and(|member| member.up) {
+        return Err(Status::failed_precondition(format!("{node} answers, so its machine is not off. Nothing was changed.")));
+    }
+    let freed = visit.site.surveyor.0.confirm_audited(node, String::new()).await?.into_inner().files;
+    Ok(success(&format!("{node} counts as off. That has freed {}.", count(freed, "file")), &[]))
+}
+
 /// Drains a node, and resumes it if another drain has meanwhile taken the last other node. All steps
 /// are one audited command, which goes on if the browser leaves.
-async fn drain_unless_last(surveyor: Surveyor, node: NodeId) -> Result<(), Status> {
+async fn drain_unless_last(surveyor: Surveyor, node: NodeId, until_resume: bool) -> Result<pb::DrainNodeResponse, Status> {
     let own = Arc::clone(&surveyor.0.catalog);
     let drain = move |own: Arc<CatalogNode>| async move {
         let name = node.to_string();
-        own.drain_member(node, false).await?;
-        let Err(refusal) = check_after_drain(&name, || async { surveyor.survey().await.ok() }).await else { return Ok(()) };
-        own.drain_member(node, true).await.map_err(|status| Status::failed_precondition(stays_drained(&name, status.message())))?;
+        let drained = own.drain_member(pb::DrainNodeRequest { node: node.get(), resume: false, until_resume }).await?;
+        let Err(refusal) = check_after_drain(&name, || async { surveyor.survey().await.ok() }).await else { return Ok(drained) };
+        own.drain_member(resumption(node))
+            .await
+            .map_err(|status| Status::failed_precondition(stays_drained(&name, status.message())))?;
         Err(Status::failed_precondition(refusal.to_string()))
     };
-    own.audited((format!("ask {node} to drain"), String::new()), drain).await.map(drop)
+    own.audited((format!("ask {node} to drain"), String::new()), drain).await.map(Response::into_inner)
 }
 
-async fn drain(visit: &Visit<'_>, node: NodeId) -> Result<Outcome, Status> {
+async fn drain(visit: &Visit<'_>, node: NodeId, until_resume: bool) -> Result<Outcome, Status> {
     let (own, report) = (Arc::clone(visit.site.node()), visit.site.surveyor.survey().await?);
     report.check_drain(&node.to_string(), false).map_err(|failure| Status::failed_precondition(failure.to_string()))?;
     let has_address = own.options.pool.iter().flat_map(|pool| pool.statuses()).any(|address| address.held);
     let Some(peer) = rpc::caller().address.filter(|_| node == own.config.node && has_address && report.members.len() > 1) else {
-        Box::pin(drain_unless_last(visit.site.surveyor.clone(), node)).await?;
-        return Ok(Outcome::Done(success(&format!("{node} is drained, and its pool addresses move to other nodes."), &[])));
+        let drained = Box::pin(drain_unless_last(visit.site.surveyor.clone(), node, until_resume)).await?;
+        let sentence = format!("{node} is drained {}. Its pool addresses move to other nodes.", end_in_words(drained.until_resume));
+        let caveat = (until_resume && !drained.until_resume).then(|| too_old_to_stay_drained(&node.to_string()));
+        return Ok(Outcome::Done(success(&sentence, caveat.as_slice())));
     };
     // The browser may use an address that the drain takes away, so the answer has to leave first.
     // The audit log gets a failure, and the overview then shows that the node still serves.
     let surveyor = visit.site.surveyor.clone();
     tokio::spawn(rpc::as_administrator(&visit.logon.name, peer, async move {
         tokio::time::sleep(PAGE_ARRIVES_WITHIN).await;
-        Box::pin(drain_unless_last(surveyor, node)).await
+        Box::pin(drain_unless_last(surveyor, node, until_resume)).await
     }));
     Ok(Outcome::Leaving(success(&format!("{node} begins to drain. This page shows the result in a moment."), &[])))
 }
@@ -173,6 +196,19 @@ async fn refuse_conflicts(visit: &Visit<'_>, now: &Record, form: &Fields) -> Res
     Err(Status::aborted(format!("{why} Nothing was changed: save again to replace that.")))
 }
 
+/// Fails if the record to remove is no longer the one that the administrator has seen.
+async fn refuse_if_replaced(visit: &Visit<'_>, kind: Kind, form: &Fields) -> Result<(), Status> {
+    let Some(seen) = form.find("seen") else { return Ok(()) };
+    let present = records::named(visit, kind, form.get("name")).await?;
+    if records::fingerprint(&present) == seen {
+        return Ok(());
+    }
+    let author = changes::last_author_of(visit, &present).await?.unwrap_or_else(|| "somebody".to_owned());
+    Err(Status::aborted(format!(
+        "The {present} was changed or replaced by {author} meanwhile. Nothing was removed: look at it again."
+    )))
+}
+
 /// The settings for the fields that the administrator has changed. `now` is the present record.
 fn settings(now: &Record, form: &Fields) -> Result<Vec<pb::CatalogSetting>, Status> {
     let mut settings = Vec::new();
@@ -197,7 +233,7 @@ fn settings(now: &Record, form: &Fields) -> Result<Vec<pb::CatalogSetting>, Stat
 }
 
 async fn change(visit: &Visit<'_>, form: &Fields, action: Action) -> Result<Outcome, Status> {
-    let kind = [Kind::Share, Kind::User, Kind::Group].into_iter().find(|kind| kind.name() == form.get("kind"));
+    let kind = [Kind::Share, Kind::User, Kind::Group, Kind::Server].into_iter().find(|kind| kind.name() == form.get("kind"));
     let (kind, name) = (kind.ok_or_else(|| malformed("kind"))?, form.get("name"));
     let record = |settings| pb::CatalogRecord { kind: kind.name().to_owned(), name: name.to_owned(), settings };
     let (verb, change, premise) = if action == Action::Add {
@@ -209,13 +245,18 @@ async fn change(visit: &Visit<'_>, form: &Fields, action: Action) -> Result<Outc
         refuse_conflicts(visit, &present, form).await?;
         ("Changed", Change::Set(record(settings(&present, form)?)), Some(Premise::Unchanged(present)))
     } else {
+        refuse_if_replaced(visit, kind, form).await?;
         ("Removed", Change::Remove(record(Vec::new())), None)
     };
     let mut response = changes::submit(visit, form, Some(change), 0, premise).await?;
     if kind == Kind::Share && action == Action::Add && response.awaits_consent == 0 {
         unfenced::warn(&visit.site.node().others, name, &mut response.outcome.get_or_insert_default().warnings).await;
     }
-    let mut done = format!("{verb} the {} {}.", kind.name(), quoted(name));
+    let mut done = if kind.is_single() {
+        format!("{verb} the {}.", kind.name())
+    } else {
+        format!("{verb} the {} {}.", kind.name(), quoted(name))
+    };
     if action == Action::Set && kind == Kind::User {
         if form.get(PASSWORD_FIELDS[0]).is_empty() {
             // A browser's Back empties the fields for a password, and keeps the others.
@@ -235,7 +276,9 @@ async fn reset_password(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Sta
     // A plan would tell whether a guess equals the present password, and would leave no trace.
     let request = pb::ChangeWithPlanRequest { asks_first: false, ..changes::request(form, Some(change), 0) };
     let options = ChangeOptions { premise: Some(Premise::OrdinaryUser(name.to_owned())), ..ChangeOptions::default() };
-    let response = Box::pin(visit.site.node().change_audited(request, options)).await?;
+    let mut response = Box::pin(visit.site.node().change_audited(request, options)).await?;
+    // "Nothing differs" would tell it too.
+    response.outcome.get_or_insert_default().differences_count = 1;
     Ok(Outcome::Done(result_of(&response, format!("Set the password of {}. {SESSIONS_STAY}", quoted(name)))))
 }
 

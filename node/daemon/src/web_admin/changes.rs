@@ -1,7 +1,8 @@
 //! The plan of a change with the button that confirms it, and the page of the last changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use lease::case::fold;
 use maud::{Markup, html};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::plan_service_server::PlanService as _;
@@ -13,7 +14,7 @@ use tonic::{Request, Status};
 use super::form::{Action, Fields};
 use super::frame::{Visit, hidden, text, warnings};
 use super::listing::{Cell, Listing, Row};
-use super::record_form::{HAD_PASSWORD, PASSWORD_FIELDS, password_inputs};
+use super::record_form::{HAD_PASSWORD, PASSWORD_FIELDS, field_names, password_inputs};
 use crate::catalog::{ChangeOptions, Premise};
 
 /// The pages' forms have this field. A program that posts without it gets warnings, and is not
@@ -22,7 +23,7 @@ pub(super) const ASKS_FIRST: &str = "asks";
 /// With this value of that field, a plan without risks has to be confirmed too.
 pub(super) const ALWAYS: &str = "always";
 /// The field that names the plan to which the administrator has agreed, and the catalog's version.
-const CONSENT: &str = "consent";
+pub(super) const CONSENT: &str = "consent";
 /// The field of the button that leads from a plan back to its form, with all that was typed.
 pub(super) const CANCEL: &str = "cancel";
 
@@ -36,6 +37,14 @@ pub(super) fn request(form: &Fields, change: Option<pb::change_catalog_request::
     }
 }
 
+/// True if a user's form takes a group away, which may cut the user off from open files.
+fn leaves_a_group(form: &Fields) -> bool {
+    let [typed, former] = field_names("groups");
+    let groups_in =
+        |list: &str| BTreeSet::from_iter(list.split([',', ';']).map(str::trim).filter(|name| !name.is_empty()).map(fold));
+    form.find(&typed).is_some_and(|typed| !groups_in(form.get(&former)).is_subset(&groups_in(typed)))
+}
+
 /// Makes the change of a form, unless its plan has to be confirmed first.
 pub(super) async fn submit(
     visit: &Visit<'_>,
@@ -44,7 +53,8 @@ pub(super) async fn submit(
     undo: u64,
     premise: Option<Premise>,
 ) -> Result<pb::ChangeWithPlanResponse, Status> {
-    let options = ChangeOptions { always_asks: form.get(ASKS_FIRST) == ALWAYS, premise, ..ChangeOptions::default() };
+    let always_asks = form.get(ASKS_FIRST) == ALWAYS || leaves_a_group(form);
+    let options = ChangeOptions { always_asks, premise, ..ChangeOptions::default() };
     Box::pin(visit.site.node().change_audited(request(form, change, undo), options)).await
 }
 

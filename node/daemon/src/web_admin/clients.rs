@@ -27,7 +27,7 @@ pub(super) async fn sessions_at(visit: &Visit<'_>, node: Option<&str>) -> Result
     Ok(sessions::of_nodes(&visit.site.node().others, &addresses, SESSIONS_MAX).await)
 }
 
-pub(super) fn missing_sessions(report: &SessionsReport) -> Markup {
+fn missing_sessions(report: &SessionsReport) -> Markup {
     let silent = report.unanswered.iter().map(|node| format!("{node} does not answer, so its sessions are missing"));
     let cut = report.more.then(|| format!("only the first {SESSIONS_MAX} sessions are listed"));
     warnings(&silent.chain(cut).collect::<Vec<_>>())
@@ -96,7 +96,7 @@ pub(super) async fn open_files(visit: &Visit<'_>) -> Markup {
     let listing = Listing {
         columns: &["file~", "user~", "address", "node", "protocol", "access", "open", ""],
         noun: "open file",
-        search: &[("file", "Part of the file's name"), ("user", "User"), ("below", "Share or share/folder")],
+        search: &[("file", "Part of the file's name"), ("user", "User"), ("below", "Share, or the path of a folder")],
     };
     html! {
         h1 { "Open files" }

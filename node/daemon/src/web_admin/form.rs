@@ -27,6 +27,7 @@ pub(super) enum Action {
     EndSessions,
     Drain,
     Resume,
+    ConfirmFence,
     LogOff,
 }
 
@@ -56,6 +57,14 @@ impl Fields {
     pub(super) fn parse(bytes: &[u8]) -> Fields {
         let id = u64::from_le_bytes(*Sha256::digest(bytes).first_chunk().expect("SHA-256 has 32 bytes"));
         Fields { values: form_urlencoded::parse(bytes).into_owned().collect(), id }
+    }
+
+    pub(super) fn of(values: BTreeMap<String, String>) -> Fields {
+        Fields { values, id: 0 }
+    }
+
+    pub(super) fn remove(&mut self, name: &str) -> Option<String> {
+        self.values.remove(name)
     }
 
     pub(super) fn find(&self, name: &str) -> Option<&str> {

@@ -2,14 +2,15 @@
 
 use identity::auth::PageRole;
 use maud::{DOCTYPE, Markup, html};
-use tenure_common::output::printable;
+use tenure_common::output::{clock, printable};
 
 use super::Site;
 use super::form::{Action, Fields, url};
 use super::logons::Logon;
+use super::page_words::in_page_words;
 use crate::web::page;
 
-const TABS: [(&str, &str); 10] = [
+const TABS: [(&str, &str); 11] = [
     ("/", "Overview"),
     ("/shares", "Shares"),
     ("/users", "Users"),
@@ -20,6 +21,7 @@ const TABS: [(&str, &str); 10] = [
     ("/traffic", "Traffic"),
     ("/changes", "Changes"),
     ("/roles", "Roles"),
+    ("/server", "Server"),
 ];
 
 /// The content of a page.
@@ -38,6 +40,11 @@ impl From<Markup> for Page {
 /// Text that users have chosen, with its hidden characters made visible.
 pub(super) fn text(text: &str) -> Markup {
     html! { (printable(text)) }
+}
+
+/// A sentence of a service, which names pages in place of commands.
+pub(super) fn advice(sentence: &str) -> Markup {
+    text(&in_page_words(sentence))
 }
 
 pub(super) fn cells(row: &[String]) -> Vec<Markup> {
@@ -71,8 +78,13 @@ pub(super) fn hidden(name: &str, value: &str) -> Markup {
     html! { input type="hidden" name=(name) value=(value); }
 }
 
+/// The age of a page whose content can change by itself.
+pub(super) fn as_of_now() -> Markup {
+    html! { p.small { "As of " (clock(identity::domain::now() * 1000)) " UTC." } }
+}
+
 pub(super) fn failure(sentence: &str) -> Markup {
-    html! { p.message.bad role="alert" { (text(sentence)) } }
+    html! { p.message.bad role="alert" { (advice(sentence)) } }
 }
 
 pub(super) fn success(sentence: &str, caveats: &[String]) -> Markup {
@@ -83,7 +95,7 @@ pub(super) fn success(sentence: &str, caveats: &[String]) -> Markup {
 }
 
 pub(super) fn warnings(sentences: &[String]) -> Markup {
-    html! { @for sentence in sentences { p.message.warning { "Warning: " (text(sentence)) } } }
+    html! { @for sentence in sentences { p.message.warning { "Warning: " (advice(sentence)) } } }
 }
 
 pub(super) fn document(title: &str, body: &Markup) -> Markup {
@@ -101,14 +113,15 @@ pub(super) fn document(title: &str, body: &Markup) -> Markup {
     }
 }
 
-/// `next` is the page that the user has asked for.
-pub(super) fn logon_page(message: &Markup, user: &str, next: &str) -> Markup {
+/// `next` is the page that the user has asked for, and `typed` a form that was sent to it.
+pub(super) fn logon_page(message: &Markup, user: &str, next: &str, typed: &str) -> Markup {
     let body = html! {
         main.logon {
             h1 { "Tenure" }
             (message)
             form.fields method="post" action="/logon" {
                 (hidden("next", next))
+                (hidden("typed", typed))
                 label { "User " input name="user" value=(user) autocomplete="username" autocapitalize="none" required autofocus; }
                 label { "Password " input name="password" type="password" autocomplete="current-password" required; }
                 button.main { "Log on" }

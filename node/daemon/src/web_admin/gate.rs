@@ -1,5 +1,6 @@
 //! Checks each request's origin and logon, and passes the request to its action and its page.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,6 @@ use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST, ORIGIN, REFERRER_POLICY, REFRESH, SET_COOKIE,
     X_CONTENT_TYPE_OPTIONS,
 };
-use axum::http::uri::PathAndQuery;
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Redirect, Response};
@@ -26,7 +26,8 @@ use tonic::{Code, Status};
 
 use super::form::{Action, Fields, url};
 use super::frame::{Page, Visit, document, failure, logon_page};
-use super::{Site, actions, changes, clients, members, nodes, overview, own_password, records, traffic, why};
+use super::kept::{self, Kept};
+use super::{Site, actions, changes, clients, members, nodes, outage, overview, own_password, records, traffic, why};
 use crate::http::SENT_WITHIN;
 
 /// The pages run no script, load nothing from elsewhere, and show in no other site's frame.
@@ -44,6 +45,8 @@ const FORM_FIELDS_MAX: usize = 10_000;
 const ACTION_WITHIN: Duration = Duration::from_secs(120);
 /// How long a browser waits before it asks again at an address that moves to another node.
 const ADDRESS_MOVES_SECONDS: u32 = 5;
+
+const LOGON_HAD_ENDED: &str = "Your logon had ended, so nothing was changed. Check the form, and send it again.";
 
 /// One browser's connection to the site.
 #[derive(Clone)]
@@ -73,6 +76,7 @@ pub(super) fn routes(site: Arc<Site>, peer: SocketAddr) -> Router {
         .route("/traffic", behind_logon(|visit| boxed(traffic::page(visit))))
         .route("/changes", behind_logon(|visit| boxed(changes::page(visit))))
         .route("/roles", behind_logon(|visit| boxed(members::roles_page(visit))))
+        .route("/server", behind_logon(|visit| boxed(records::server_page(visit))))
         .fallback(behind_logon(|_| Box::pin(async { Err(Status::not_found("There is no such page.")) })))
         // A layer covers only the routes above it.
         .layer(from_fn_with_state(peer, guard))
@@ -87,11 +91,13 @@ fn boxed<'a>(page: impl Future<Output = Result<impl Into<Page>, Status>> + Send 
 fn behind_logon(make_page: MakePage) -> MethodRouter<Connection> {
     let handler = move |State(connection): State<Connection>, request: Request| async move {
         let is_reading = request.method() == Method::GET;
-        Box::pin(admit(&connection, request, make_page)).await.unwrap_or_else(|status| {
-            // An election ends within seconds, and the browser then gets its page without a click.
-            let retry = if is_reading && status.code() == Code::Unavailable { Some([(REFRESH, "3")]) } else { None };
-            (retry, refusal(&status)).into_response()
-        })
+        match Box::pin(admit(&connection, request, make_page)).await {
+            Ok(response) => response,
+            Err(status) if status.code() == Code::Unavailable => {
+                Box::pin(out_of_service(&connection.site, &status, is_reading)).await
+            }
+            Err(status) => refusal(&status),
+        }
     };
     get(handler).post(handler)
 }
@@ -120,6 +126,18 @@ async fn guard(State(peer): State<SocketAddr>, request: Request, next: Next) -> 
 fn refusal(status: &Status) -> Response {
     let page = document("Tenure", &html! { main { (failure(status.message())) p { a href="/" { "To the overview" } } } });
     shown(code_of(status), page)
+}
+
+/// The page of a node without a majority.
+async fn out_of_service(site: &Site, status: &Status, is_reading: bool) -> Response {
+    let content = html! {
+        (failure(status.message()))
+        (outage::advice(site).await)
+        @if !is_reading { p { "Nothing was changed. Your browser's reload sends the form again." } }
+    };
+    // An election ends within seconds, and the browser then gets its page without a click.
+    let retry = if is_reading { Some([(REFRESH, "3")]) } else { None };
+    (retry, shown(code_of(status), document("Tenure", &html! { main { (content) } }))).into_response()
 }
 
 fn shown(status: StatusCode, page: Markup) -> Response {
@@ -176,6 +194,11 @@ fn logon_cookie(value: String) -> CookieBuilder<'static> {
     Cookie::build((COOKIE_NAME, value)).path("/").secure(true).http_only(true).same_site(SameSite::Lax)
 }
 
+/// True for a person's browser. A program gets the answer to its POST at once, with the status.
+fn is_navigation(headers: &HeaderMap) -> bool {
+    headers.get("sec-fetch-mode").is_some_and(|mode| mode == "navigate")
+}
+
 /// Sets the cookie, and leads to `next` if that is a page of this site.
 fn go_on(cookie: &CookieBuilder<'_>, next: &str) -> Response {
     // A browser reads `//host` and `/\host` as another site.
@@ -207,32 +230,33 @@ async fn admit(connection: &Connection, request: Request, make_page: MakePage) -
     let peer = connection.peer;
     let uri = request.uri().clone();
     let is_form = request.method() == Method::POST;
+    let is_of_browser = is_navigation(request.headers());
+    let mut query = Fields::parse(uri.query().unwrap_or_default().as_bytes());
+    let kept = query.remove(kept::FIELD);
+    let address = url(uri.path(), &Vec::from_iter(query.iter()));
     let logon = match cookie_in(request.headers()) {
         Some(cookie) => site.logon_of(&cookie).await?,
         None => None,
     };
     let Some(logon) = logon else {
-        let next = uri.path_and_query().map_or("/", PathAndQuery::as_str);
         if is_form {
-            let why = failure("Your logon has ended, so nothing was changed.");
-            return Ok(shown(StatusCode::FORBIDDEN, logon_page(&why, "", next)));
+            return Ok(ask_to_log_on_again(request, &address).await);
         }
-        let query: &[_] = if next == "/" { &[] } else { &[("next", next)] };
+        let query: &[_] = if address == "/" { &[] } else { &[("next", address.as_str())] };
         return Ok(Redirect::to(&url("/logon", query)).into_response());
     };
-    let query = &Fields::parse(uri.query().unwrap_or_default().as_bytes());
-    let visit = Visit { site, logon: &logon, path: uri.path(), query, refused: None };
+    let visit = Visit { site, logon: &logon, path: uri.path(), query: &query, refused: None };
     if !is_form {
-        let (code, page) = match make_page(&visit).await {
-            Ok(page) => (StatusCode::OK, page),
-            Err(status) => (code_of(&status), failure(status.message()).into()),
-        };
-        return Ok(framed(&visit, code, &html! {}, &page));
+        let (message, refused) = kept.and_then(|kept| Kept::read(&logon, &kept)).unwrap_or_default().into_parts();
+        return Ok(show_page(&Visit { refused: refused.as_ref(), ..visit }, None, &message, make_page).await);
     }
     let bytes_max = if visit.is_administrator() { FORM_BYTES_MAX } else { SMALL_FORM_BYTES_MAX };
     let form = form_in(request, bytes_max).await?;
     if !logon.has_form_token(form.get("token")) {
-        return Err(refuse_foreign(peer, "it lacks the logon's token"));
+        let refused = refuse_foreign(peer, "it lacks the logon's token");
+        // The guard has checked the origin, so the user has logged on again in another tab.
+        let kept = Kept::of_unchecked(&failure(LOGON_HAD_ENDED), &form).address(&logon, &address);
+        return if is_of_browser && let Some(kept) = kept { Ok(Redirect::to(&kept).into_response()) } else { Err(refused) };
     } else if form.action() == Some(Action::LogOff) {
         site.log_off(peer, &logon).await?;
         return Ok(go_on(&logon_cookie(String::new()).removal(), "/"));
@@ -243,12 +267,23 @@ async fn admit(connection: &Connection, request: Request, make_page: MakePage) -
         tracing::warn!(target: "audit", from = %peer, who = logon.name, "a form of the help desk was refused");
         return Err(Status::permission_denied("Only an administrator can do this. Nothing was changed."));
     }
-    Ok(rpc::as_administrator(&logon.name, peer, Box::pin(act(visit, &form, make_page))).await)
+    Ok(rpc::as_administrator(&logon.name, peer, Box::pin(act(visit, &form, make_page, is_of_browser))).await)
+}
+
+/// Answers a form whose logon has ended. The page takes what was typed through the next logon.
+async fn ask_to_log_on_again(request: Request, next: &str) -> Response {
+    let (why, typed) = match form_in(request, SMALL_FORM_BYTES_MAX).await {
+        Ok(form) => ("The form comes back after you log on.", kept::typed_in(&form)),
+        Err(_) => ("The form is incomplete or too long to keep.", BTreeMap::new()),
+    };
+    let message = failure(&format!("Your logon has ended, so nothing was changed. {why}"));
+    let typed = form_urlencoded::Serializer::new(String::new()).extend_pairs(typed).finish();
+    shown(StatusCode::FORBIDDEN, logon_page(&message, "", next, &typed))
 }
 
 async fn ask_for_logon(uri: Uri) -> Response {
     let query = Fields::parse(uri.query().unwrap_or_default().as_bytes());
-    shown(StatusCode::OK, logon_page(&html! {}, "", query.get("next")))
+    shown(StatusCode::OK, logon_page(&html! {}, "", query.get("next"), ""))
 }
 
 async fn log_on(State(Connection { site, peer }): State<Connection>, request: Request) -> Response {
@@ -256,9 +291,23 @@ async fn log_on(State(Connection { site, peer }): State<Connection>, request: Re
         Ok(form) => form,
         Err(status) => return refusal(&status),
     };
-    match site.log_on(peer, form.get("user"), form.get("password")).await {
-        Ok(cookie) => go_on(&logon_cookie(cookie), form.get("next")),
-        Err(status) => shown(code_of(&status), logon_page(&failure(status.message()), form.get("user"), form.get("next"))),
+    let [user, next, typed] = ["user", "next", "typed"].map(|name| form.get(name));
+    match site.log_on(peer, user, form.get("password")).await {
+        Ok(logon) if typed.is_empty() => go_on(&logon_cookie(logon.cookie), next),
+        Ok(logon) => {
+            let with_form = Kept::of_unchecked(&failure(LOGON_HAD_ENDED), &Fields::parse(typed.as_bytes())).address(&logon, next);
+            let too_long = failure("Your logon had ended, so nothing was changed. The form was too long to keep.");
+            let address = with_form.or_else(|| Kept::new(&too_long, None).address(&logon, next));
+            go_on(&logon_cookie(logon.cookie), address.as_deref().unwrap_or(next))
+        }
+        Err(status) => {
+            let advice = if status.code() == Code::Unavailable {
+                Box::pin(outage::advice(&site)).await
+            } else {
+                html! {}
+            };
+            shown(code_of(&status), logon_page(&html! { (failure(status.message())) (advice) }, user, next, typed))
+        }
     }
 }
 
@@ -284,11 +333,10 @@ async fn change_password(State(Connection { site, peer }): State<Connection>, re
 }
 
 /// Carries out a form, and shows its page again with the result.
-async fn act<'a>(mut visit: Visit<'a>, form: &'a Fields, make_page: MakePage) -> Response {
+async fn act<'a>(mut visit: Visit<'a>, form: &'a Fields, make_page: MakePage, is_of_browser: bool) -> Response {
     if form.find(changes::CANCEL).is_some() {
         visit.refused = Some(form);
-        let page = make_page(&visit).await.unwrap_or_else(|status| failure(status.message()).into());
-        return framed(&visit, StatusCode::OK, &html! {}, &page);
+        return show_result(&visit, StatusCode::OK, &html! {}, make_page, is_of_browser).await;
     }
     let done = timeout(ACTION_WITHIN, actions::run(&visit, form)).await;
     let no_query = Fields::default();
@@ -314,10 +362,30 @@ async fn act<'a>(mut visit: Visit<'a>, form: &'a Fields, make_page: MakePage) ->
     // A removed record has no page any more, so the list takes its place.
     let visit =
         if code == StatusCode::OK && form.action() == Some(Action::Remove) { Visit { query: &no_query, ..visit } } else { visit };
-    let mut page = make_page(&visit).await.unwrap_or_else(|status| failure(status.message()).into());
-    if code != StatusCode::OK {
+    show_result(&visit, code, &message, make_page, is_of_browser).await
+}
+
+/// Leads a browser to a GET of the page, to which its Back and its reload can return.
+async fn show_result(visit: &Visit<'_>, code: StatusCode, message: &Markup, make_page: MakePage, is_of_browser: bool) -> Response {
+    // The form may have ended its own logon, and a GET would then lose the message.
+    if is_of_browser
+        && let Some(address) = Kept::new(message, visit.refused).address(visit.logon, &visit.url_with(&[]))
+        && matches!(visit.site.logon_of(&visit.logon.cookie).await, Ok(Some(_)))
+    {
+        return Redirect::to(&address).into_response();
+    }
+    show_page(visit, Some(code), message, make_page).await
+}
+
+/// Shows a page below a message. The `code` of a form's result replaces the page's own.
+async fn show_page(visit: &Visit<'_>, code: Option<StatusCode>, message: &Markup, make_page: MakePage) -> Response {
+    let (own_code, mut page) = match make_page(visit).await {
+        Ok(page) => (StatusCode::OK, page),
+        Err(status) => (code_of(&status), failure(status.message()).into()),
+    };
+    if visit.refused.is_some() || code.is_some_and(|code| code != StatusCode::OK) {
         // The administrator needs time to read the refusal.
         page.refresh_seconds = None;
     }
-    framed(&visit, code, &message, &page)
+    framed(visit, code.unwrap_or(own_code), message, &page)
 }

@@ -22,7 +22,7 @@ const LOGONS_MAX: usize = 256;
 pub(super) struct Logon {
     pub(super) name: String,
     pub(super) role: PageRole,
-    cookie: String,
+    pub(super) cookie: String,
 }
 
 fn digest(purpose: &str, secret: &str) -> String {
@@ -50,6 +50,15 @@ impl Logon {
     /// Compares digests, so that the time taken tells nothing about the token.
     pub(super) fn has_form_token(&self, sent: &str) -> bool {
         digest(&self.cookie, sent) == digest(&self.cookie, &self.form_token())
+    }
+
+    /// Only the nodes and this logon's browser can derive a text's signature.
+    pub(super) fn signature_of(&self, text: &str) -> String {
+        digest(&digest("text", text), &digest("signature", &self.cookie))
+    }
+
+    pub(super) fn has_signed(&self, text: &str, sent: &str) -> bool {
+        digest(&self.cookie, sent) == digest(&self.cookie, &self.signature_of(text))
     }
 }
 
@@ -79,8 +88,8 @@ impl Site {
         Ok(role.map(|role| Logon { name: user.name, role: role.min(at_logon), cookie: cookie.to_owned() }))
     }
 
-    /// Checks a password, and returns the cookie of a new logon.
-    pub(super) async fn log_on(&self, peer: SocketAddr, name: &str, password: &str) -> Result<String, Status> {
+    /// Checks a password, and returns a new logon.
+    pub(super) async fn log_on(&self, peer: SocketAddr, name: &str, password: &str) -> Result<Logon, Status> {
         let accounts = self.accounts().await?;
         let guess = self.guesses.begin(peer)?;
         let staff = staff_of(&self.node().applied());
@@ -114,9 +123,8 @@ impl Site {
             }
         };
         self.node().update_logons(add).await?;
-        let role = in_words(role);
-        tracing::info!(target: "audit", from = %peer, who = user.name, "{role} has logged on in a browser");
-        Ok(cookie)
+        tracing::info!(target: "audit", from = %peer, who = user.name, "{} has logged on in a browser", in_words(role));
+        Ok(Logon { name: user.name, role, cookie })
     }
 
     pub(super) async fn log_off(&self, peer: SocketAddr, logon: &Logon) -> Result<(), Status> {

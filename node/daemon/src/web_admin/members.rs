@@ -6,7 +6,7 @@ use tenure_catalog::key::Key;
 use tenure_catalog::{ADMINISTRATORS, Kind, Record, key};
 use tonic::Status;
 
-use super::changes::ASKS_FIRST;
+use super::changes::{ALWAYS, ASKS_FIRST};
 use super::form::{Action, url};
 use super::frame::{Visit, hidden, link, table, text};
 use super::listing::{Listing, Row};
@@ -29,7 +29,8 @@ fn add_form(visit: &Visit<'_>, action: Action, group: &str, [label, button]: [&s
 }
 
 fn remove_button(visit: &Visit<'_>, action: Action, group: &str, account: &str) -> Markup {
-    visit.button("Remove", action, &[("group", group), ("account", account), (ASKS_FIRST, "1")])
+    // The plan shows the shares that the account loses, where it may be at work now.
+    visit.button("Remove", action, &[("group", group), ("account", account), (ASKS_FIRST, ALWAYS)])
 }
 
 /// Lists users, each with the group's name as that user's record has it.

@@ -11,10 +11,15 @@ use tonic::Status;
 
 use super::clients;
 use super::form::{Action, url};
-use super::frame::{Page, Visit, cells, link, table};
+use super::frame::{Page, Visit, advice, as_of_now, cells, hidden, link, table};
+use crate::web::page::events;
 
 /// The page of a node that is out of service loads itself again after this time.
 const REFRESH_SECONDS: u32 = 5;
+/// The field that asks for a drain which lasts through a restart.
+pub(super) const UNTIL_RESUME: &str = "until_resume";
+const ONLY_IF_OFF: &str = "This frees the files. Confirm only if the machine is off, or has lost its way to the storage for good. \
+    Otherwise a late write from it can damage a file that another client has by then.";
 
 /// `clients` has the number of each node's clients, by the node's name.
 pub(super) fn table_of<'a>(
@@ -45,19 +50,58 @@ pub(super) fn table_of<'a>(
 fn button(visit: &Visit<'_>, member: &MemberReport) -> Markup {
     let fields = [("node", member.node.as_str())];
     if member.is_drained() {
-        visit.button("Resume", Action::Resume, &fields)
-    } else if member.up {
-        visit.guarded_button("Drain", "Its pool addresses move to other nodes, with their clients.", Action::Drain, &fields)
-    } else {
-        html! {}
+        return visit.button("Resume", Action::Resume, &fields);
+    }
+    html! {
+        @if member.up && visit.may(Action::Drain) {
+            details.guard {
+                summary { "Drain" }
+                p { "Its pool addresses move to other nodes, with their clients." }
+                form method="post" {
+                    (visit.form_fields(Action::Drain))
+                    (hidden("node", &member.node))
+                    p { label.flag { input type="checkbox" name=(UNTIL_RESUME); span { "Until Resume, also through a reboot" } } }
+                    button { "Confirm" }
+                }
+            }
+        }
+    }
+}
+
+/// The end of a drain, with the button that puts it off.
+fn kind_of_drain(visit: &Visit<'_>, member: &MemberReport) -> Markup {
+    html! {
+        p { "It stays drained " (member.end_of_drain()) "." }
+        @if !member.drained_until_resume {
+            (visit.button("Keep it drained through a reboot", Action::Drain, &[("node", &member.node), (UNTIL_RESUME, "on")]))
+        }
+    }
+}
+
+/// The files that wait for a node. If it is silent, an administrator can free them here.
+fn waiting_files(visit: &Visit<'_>, report: &ClusterReport, node: &str) -> Markup {
+    let is_silent = report.member(node).is_none_or(|member| !member.up);
+    html! {
+        @for fence in report.fences.iter().filter(|fence| fence.node == node) {
+            h2 { "Files that wait for it" }
+            p { (advice(&fence.to_string())) }
+            ul { @for path in &fence.paths { li { code { (printable(path)) } } } }
+            @if is_silent { (visit.guarded_button("Its machine is off", ONLY_IF_OFF, Action::ConfirmFence, &[("node", node)])) }
+        }
     }
 }
 
 pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
     let name = visit.query.get("name");
     let (report, clients) = visit.site.surveyor.survey_with_clients().await?;
-    let member = report.member(name);
-    let member = member.ok_or_else(|| Status::not_found(format!("There is no node {}.", quoted(name))))?;
+    let has_waiting_files = report.fences.iter().any(|fence| fence.node == name);
+    let Some(member) = report.member(name) else {
+        // Files also wait for a node that has been removed.
+        if has_waiting_files {
+            return Ok(html! { h1 { "Former node " (name) } (waiting_files(visit, &report, name)) }.into());
+        }
+        return Err(Status::not_found(format!("There is no node {}.", quoted(name))));
+    };
     let is_in_service = member.is_in_service();
     let is_needed = report.needs_for_majority(name);
     let (class, state) = match clients.get(name) {
@@ -69,7 +113,7 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
         _ if is_needed == Some(true) => {
             ("bad", format!("{name} is drained. Do not stop it, because the cluster would lose its majority."))
         }
-        _ if report.fences.iter().any(|fence| fence.node == name) => {
+        _ if has_waiting_files => {
             ("bad", format!("{name} is drained. Do not stop it yet, because files wait for its calls to the storage."))
         }
         Some(0) => ("good", format!("{name} is drained, and has no client. You can stop it now.")),
@@ -85,12 +129,10 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
     let content = html! {
         h1 { "Node " (name) }
         p #summary class=(class) { (state) }
+        (as_of_now())
+        @if member.is_drained() { (kind_of_drain(visit, member)) }
         (table_of(visit, &report, &clients, [member].into_iter()))
-        @for fence in report.fences.iter().filter(|fence| fence.node == name) {
-            h2 { "Files that wait for it" }
-            p { (fence.to_string()) }
-            ul { @for path in &fence.paths { li { code { (printable(path)) } } } }
-        }
+        (waiting_files(visit, &report, name))
         p.links { (link(&format!("/traffic#{name}"), "Its traffic")) }
         h2 { "Its clients" }
         @if is_in_service {
@@ -99,6 +141,9 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
             // The page reloads now, and would lose what is typed into the list's search.
             p.links { (link(&url("/sessions", &[("node", name)]), "List its sessions")) }
         }
+        (events(&visit.site.node().options.events.watch().0))
     };
-    Ok(Page { content, refresh_seconds: (!is_in_service).then_some(REFRESH_SECONDS) })
+    // A reload would fold the question before the administrator has read it.
+    let reloads = !is_in_service && (member.up || !has_waiting_files);
+    Ok(Page { content, refresh_seconds: reloads.then_some(REFRESH_SECONDS) })
 }

@@ -1,14 +1,14 @@
 //! The first page: the cluster's health, its nodes, its addresses and the shares that need attention.
 
 use maud::{Markup, html};
-use tenure_common::output::clock;
 use tenure_common::status::shares::ClusterShare;
 use tonic::Status;
 
 use super::form::url;
-use super::frame::{Page, Visit, cells, link, table};
+use super::frame::{Page, Visit, as_of_now, cells, link, table};
 use super::nodes;
-use crate::web::page::{mood, notices};
+use super::page_words::in_page_words;
+use crate::web::page::{events, mood, notices};
 
 const SHARES_SHOWN: usize = 10;
 /// An overview that stays open has to show the loss of a node. It has no field to type in.
@@ -17,17 +17,23 @@ const REFRESH_SECONDS: u32 = 30;
 pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
     let (report, clients) = visit.site.surveyor.survey_with_clients().await?;
     let addresses: Vec<_> = report.pool().rows().map(|row| cells(&row)).collect();
+    let findings =
+        Vec::from_iter(report.health.notices().into_iter().map(|(verdict, sentence)| (verdict, in_page_words(&sentence))));
     let content = html! {
         h1 { "Overview" }
         p #summary class=(mood(&report)) { (report.headline()) }
-        p.small { "As of " (clock(identity::domain::now() * 1000)) " UTC. The page reloads every " (REFRESH_SECONDS) " seconds." }
-        (notices(&report.health.notices()))
+        (as_of_now())
+        (notices(&findings))
+        @for fence in &report.fences {
+            p.links { (link(&url("/nodes", &[("name", &fence.node)]), &format!("The files that wait for {}", fence.node))) }
+        }
         h2 { "Nodes" }
         (nodes::table_of(visit, &report, &clients, report.members.iter()))
         h2 { "Addresses" }
         (table(&["address", "node", "interface", "connections#", "standby"], addresses, "There is no address pool: tenure address add makes one."))
         h2 { "Shares" }
         (shares(&report.shares))
+        @if !report.is_healthy() { (events(&visit.site.node().options.events.watch().0)) }
     };
     Ok(Page { content, refresh_seconds: Some(REFRESH_SECONDS) })
 }

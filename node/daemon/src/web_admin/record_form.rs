@@ -1,4 +1,4 @@
-//! The form that adds or changes a share, a user or a group. Its fields follow from the catalog's keys.
+//! The form that adds or changes a share, a user, a group or the server. Its fields follow from the catalog's keys.
 
 use maud::{Markup, html};
 use tenure_catalog::key::Flag;
@@ -18,6 +18,16 @@ const OF_USER: [[&str; 3]; 5] = [
     ["gid", "Unix group id", "The user's primary group."],
     ["disabled", "Cannot log on", "The user keeps the password, the groups and the files."],
 ];
+const OF_SERVER: [[&str; 3]; 4] = [
+    ["encrypt", "Require encryption", "For all shares. It keeps out SMB 2, guests and anonymous clients."],
+    ["prefer_encryption", "Prefer encryption", "For all shares. Clients that cannot encrypt still get in."],
+    ["min_dialect", "Oldest SMB dialect", "`2.0.2`, which is the default, `2.1`, `3.0`, `3.0.2` or `3.1.1`."],
+    [
+        "unknown_users_as_guests",
+        "Unknown users are guests",
+        "They can use shares with `anonymous`. A wrong password is still refused.",
+    ],
+];
 const GID: [&str; 3] = ["gid", "Unix group id", "Shares for Linux need it."];
 /// A group's own page changes its members one by one.
 const FIRST_MEMBERS: [&str; 3] = ["members", "First members", "Separate them with commas."];
@@ -31,6 +41,11 @@ pub(super) fn field_names(key: &str) -> [String; 2] {
     [format!("key.{key}"), format!("was.{key}")]
 }
 
+/// True for both fields of a key whose value the administrator has left as it was.
+pub(super) fn is_untouched(form: &Fields, field: &str) -> bool {
+    field.strip_prefix("key.").or_else(|| field.strip_prefix("was.")).is_some_and(|key| typed_value(form, key).is_none())
+}
+
 pub(super) fn shown_value(record: &Record, key: &'static str, of_type: Type) -> String {
     Flag::of(key, of_type).map_or_else(|| record.list(key).join(", "), |flag| record.flag(&flag).to_string())
 }
@@ -40,15 +55,17 @@ pub(super) fn form(visit: &Visit<'_>, record: &Record, action: Action) -> Markup
     let is_new = action == Action::Add;
     let refused = visit.refused_form(action);
     let is_share = record.kind == Kind::Share;
-    let of_account: &[[&str; 3]] = match (record.kind == Kind::User, is_new) {
+    let fields: &[[&str; 3]] = match (record.kind == Kind::User, is_new) {
         (true, _) => &OF_USER,
+        (false, _) if record.kind == Kind::Server => &OF_SERVER,
         (false, true) => &[GID, FIRST_MEMBERS],
         (false, false) => &[GID],
     };
-    let target = if is_new { visit.path.to_owned() } else { url(visit.path, &[("name", &record.name)]) };
+    let shows_plan = is_share || record.kind == Kind::Server;
+    let target = if is_new || record.name.is_empty() { visit.path.to_owned() } else { url(visit.path, &[("name", &record.name)]) };
     let submit = if is_new {
         "Add"
-    } else if is_share {
+    } else if shows_plan {
         "Show the plan"
     } else {
         "Save"
@@ -57,7 +74,7 @@ pub(super) fn form(visit: &Visit<'_>, record: &Record, action: Action) -> Markup
         form.record method="post" action=(target) autocapitalize="none" {
             (visit.form_fields(action))
             (hidden("kind", record.kind.name()))
-            (hidden(ASKS_FIRST, if is_share { ALWAYS } else { "1" }))
+            (hidden(ASKS_FIRST, if shows_plan { ALWAYS } else { "1" }))
             @if !is_new { (hidden("name", &record.name)) }
             fieldset disabled[!visit.is_administrator()] {
                 @if is_share {
@@ -67,7 +84,7 @@ pub(super) fn form(visit: &Visit<'_>, record: &Record, action: Action) -> Markup
                         @if is_new {
                             label { span { "Name" } input name="name" value=(refused.map_or("", |form| form.get("name"))) required; }
                         }
-                        @for [key, label, help] in of_account.iter().filter(|[key, ..]| visit.is_administrator() || *key != "password") { (Field { key, label, help, default: "", is_new }.input(record, refused)) }
+                        @for [key, label, help] in fields.iter().filter(|[key, ..]| visit.is_administrator() || *key != "password") { (Field { key, label, help, default: "", is_new }.input(record, refused)) }
                     }
                 }
             }

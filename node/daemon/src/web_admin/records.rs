@@ -1,4 +1,4 @@
-//! The pages of shares, users and groups.
+//! The pages of shares, users, groups and the server.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +6,13 @@ use lease::case::fold;
 use maud::{Markup, html};
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::catalog_service_server::CatalogService as _;
-use tenure_catalog::{Capacity, Kind, Record, key, quoted};
+use sha2::{Digest as _, Sha256};
+use tenure_catalog::{Capacity, Draft, Kind, Record, key, quoted};
 use tonic::{Request, Status};
 
 use super::changes::ASKS_FIRST;
 use super::form::{Action, url};
-use super::frame::{Visit, hidden, link, text};
+use super::frame::{Visit, hidden, link, text, warnings};
 use super::listing::{Cell, Listing, Row};
 use super::record_form::{form, password_inputs};
 use super::{members, new_share, storage};
@@ -23,6 +24,9 @@ async fn read(visit: &Visit<'_>, kind: Kind, name: &str, page_token: String) -> 
 
 /// One record, without its secrets.
 pub(super) async fn named(visit: &Visit<'_>, kind: Kind, name: &str) -> Result<Record, Status> {
+    if kind.is_single() {
+        return Ok(Record::single(&visit.site.node().newest().await?, kind).without_secrets());
+    }
     let missing = || Status::not_found(format!("There is no {} {}.", kind.name(), quoted(name)));
     // The service takes an empty name to mean all records.
     if name.is_empty() {
@@ -46,6 +50,20 @@ pub(super) async fn all(visit: &Visit<'_>, kind: Kind) -> Result<Vec<Record>, St
     }
 }
 
+/// A hash of a record's values. It tells a Remove that the record is no longer the one on its page.
+pub(super) fn fingerprint(record: &Record) -> String {
+    let values: Vec<&[String]> = record.kind.keys().iter().map(|(key, _)| record.list(key)).collect();
+    tenure_catalog::hex(&Sha256::digest(format!("{values:?}")))
+}
+
+pub(super) async fn server_page(visit: &Visit<'_>) -> Result<Markup, Status> {
+    Ok(html! {
+        h1 { "Server" }
+        p { "These settings count for all shares and nodes. " (link("/roles", "Roles")) " has the viewers and the help desk." }
+        (form(visit, &named(visit, Kind::Server, "").await?, Action::Set))
+    })
+}
+
 pub(super) async fn page(visit: &Visit<'_>, kind: Kind) -> Result<Markup, Status> {
     let Some(name) = visit.query.find("name") else { return list(visit, kind).await };
     let record = named(visit, kind, name).await?;
@@ -58,7 +76,7 @@ pub(super) async fn page(visit: &Visit<'_>, kind: Kind) -> Result<Markup, Status
         html! { (form(visit, &record, Action::Set)) h2 { "Members" } (members::of_group(visit, &record)) }
     };
     // The plan of each removal has a risk, so the next page asks.
-    let fields = [("kind", kind.name()), ("name", name), (ASKS_FIRST, "1")];
+    let fields = [("kind", kind.name()), ("name", name), ("seen", &fingerprint(&record)), (ASKS_FIRST, "1")];
     Ok(html! {
         h1 { (text(name)) }
         (content)
@@ -73,6 +91,7 @@ async fn share_sections(visit: &Visit<'_>, share: &Record) -> Markup {
     let name = share.name.as_str();
     let connect = visit.site.node().connect_lines(share).await;
     html! {
+        (warnings(&problems_of(visit, name).await))
         p.links {
             (link(&url("/traffic", &[("share", name)]), "Its traffic"))
             (link(&url("/files", &[("below", name)]), "Its open files"))
@@ -86,11 +105,32 @@ async fn share_sections(visit: &Visit<'_>, share: &Record) -> Markup {
     }
 }
 
+/// The reasons why nodes do not serve a share, and their warnings on it.
+async fn problems_of(visit: &Visit<'_>, share: &str) -> Vec<String> {
+    let report = match visit.site.surveyor.survey().await {
+        Ok(report) => report,
+        Err(status) => return vec![format!("the share's state is unknown: {}", status.message())],
+    };
+    let mut problems = Vec::new();
+    for member in &report.members {
+        for own in member.shares.iter().filter(|own| own.name == share && !own.problems.is_empty()) {
+            let verb = if own.served { "serves it, but" } else { "does not serve it:" };
+            problems.push(format!("{} {verb} {}", member.node, own.problems.join("; ")));
+        }
+    }
+    problems
+}
+
 /// The help desk's form. An administrator has these fields in the user's whole form.
 fn password_reset(visit: &Visit<'_>, user: &str) -> Markup {
+    if !visit.may(Action::ResetPassword) || visit.is_administrator() {
+        return html! {};
+    }
     html! {
-        @if visit.may(Action::ResetPassword) && !visit.is_administrator() {
-            h2 { "Forgotten password" }
+        h2 { "Forgotten password" }
+        @if let Err(refusal) = Draft::new(visit.site.node().applied()).check_ordinary_user(user) {
+            p { (text(&refusal.to_string())) "." }
+        } @else {
             p { "The user can then choose their own at " (link("/password", "/password")) "." }
             form.record method="post" {
                 (visit.form_fields(Action::ResetPassword))
@@ -126,8 +166,10 @@ fn member_counts(users: &[Record]) -> BTreeMap<String, u64> {
 async fn list(visit: &Visit<'_>, kind: Kind) -> Result<Markup, Status> {
     let records = all(visit, kind).await?;
     let member_counts = if kind == Kind::Group { member_counts(&all(visit, Kind::User).await?) } else { BTreeMap::new() };
+    let states = if kind == Kind::Share { visit.site.surveyor.survey().await?.shares } else { Vec::new() };
+    let served_by: BTreeMap<&str, String> = states.iter().map(|share| (share.name.as_str(), share.served_in_words())).collect();
     let (title, columns): (_, &[&str]) = if kind == Kind::Share {
-        ("Shares", &["name~", "path~", "allow~", "size#", "comment~"])
+        ("Shares", &["name~", "path~", "allow~", "size#", "served by", "comment~"])
     } else if kind == Kind::User {
         ("Users", &["name~", "groups~", "uid#", "state"])
     } else {
@@ -138,8 +180,11 @@ async fn list(visit: &Visit<'_>, kind: Kind) -> Result<Markup, Status> {
         let id = |key: &str| record.parsed(key).map(Cell::number).unwrap_or_default();
         let mut cells = vec![record.name.clone().into()];
         if kind == Kind::Share {
-            let quota = record.parsed(key::SIZE).map(|Capacity(bytes)| Cell::bytes(bytes)).unwrap_or_default();
-            cells.extend([value(key::PATH), value(key::ALLOW), quota, value(key::COMMENT)]);
+            // The size is shown as it was set, because 1GB would read 954 MiB.
+            let as_set = |Capacity(bytes)| Cell::amount(bytes, record.list(key::SIZE).concat());
+            let quota = record.parsed(key::SIZE).map(as_set).unwrap_or_default();
+            let served = served_by.get(record.name.as_str()).map_or("no node", String::as_str).to_owned();
+            cells.extend([value(key::PATH), value(key::ALLOW), quota, served.into(), value(key::COMMENT)]);
         } else if kind == Kind::User {
             let state = if record.flag(key::DISABLED) { "disabled" } else { "" };
             cells.extend([value("groups"), id("uid"), state.to_owned().into()]);

@@ -6,10 +6,11 @@ use std::time::Duration;
 use futures::future::join_all;
 use lease::{ClientGuid, FileInfo, ParkedInfo};
 use maud::{Markup, html};
-use raft::Consistency;
+use raft::{Consistency, MemberStatus};
 use rpc::proto::v1 as pb;
 use tenure_catalog::Kind;
 use tenure_common::output::{bytes, some_of};
+use tenure_common::status::session_traffic::client_rows;
 use tenure_common::status::sessions::SessionsReport;
 use tonic::Status;
 
@@ -17,10 +18,14 @@ use super::form::url;
 use super::frame::{Page, Visit, cells, link, table, text, warnings};
 use super::listing::{Cell, Listing, Row};
 use super::{clients, records};
+use crate::catalog::CatalogNode;
 use crate::catalog::traffic_history::{HISTORY_SECONDS, PERIOD_SECONDS, add};
+use crate::tasks::status_of;
 use crate::web::chart::{Chart, Line};
 
-const CLIENTS_SHOWN: usize = 10;
+const CLIENTS_SHOWN: u32 = 10;
+/// How long a node may take for its clients, which are in its memory.
+const CLIENTS_WITHIN: Duration = Duration::from_secs(3);
 const BLOCKED_SHOWN: usize = 20;
 const REFRESH_SECONDS: u32 = 10;
 
@@ -143,18 +148,34 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
     Ok(Page { content, refresh_seconds: is_live.then_some(REFRESH_SECONDS) })
 }
 
+async fn clients_of(node: &CatalogNode, member: &MemberStatus, share: &str) -> Result<pb::ListClientTrafficResponse, Status> {
+    let request = pb::ListClientTrafficRequest { share: share.to_owned(), limit: CLIENTS_SHOWN };
+    if member.node == node.config.node {
+        return Ok(node.client_traffic(&request));
+    }
+    node.others.clone().within(CLIENTS_WITHIN).list_client_traffic(&member.member.address, request).await.map_err(status_of)
+}
+
 /// The clients of a share, or of all shares if its name is empty.
 async fn waiting_clients(visit: &Visit<'_>, share: &str) -> Result<Markup, Status> {
-    let report = clients::sessions_at(visit, None).await?;
-    let missing = clients::missing_sessions(&report);
-    let blocked = blocked_requests(visit, &report).await?;
-    let report = report.waiting_on(share).busiest(CLIENTS_SHOWN);
-    let columns = ["user~", "address", "node", "shares~", "opens#", "requests#", "read#", "written#", "latency#", "waits for"];
+    let node = visit.site.node();
+    let members = node.members().await?;
+    let asked = join_all(members.iter().map(|member| clients_of(node, member, share)));
+    let (answers, sessions) = tokio::join!(asked, clients::sessions_at(visit, None));
+    let (mut clients, mut problems) = (Vec::new(), Vec::new());
+    for (member, answer) in members.iter().zip(answers) {
+        match answer {
+            Ok(own) => clients.extend(own.clients.into_iter().map(|client| (member.node.to_string(), client))),
+            Err(status) => problems.push(format!("the clients of {} are missing: {}", member.node, status.message())),
+        }
+    }
+    let rows = client_rows(clients, CLIENTS_SHOWN as usize);
+    let columns = ["user~", "address", "node", "share~", "requests#", "read#", "written#", "latency#", "waits for"];
     Ok(html! {
-        (missing)
-        (blocked)
+        (warnings(&problems))
+        (blocked_requests(visit, &sessions?).await?)
         h2 { "The clients that have waited longest" }
-        (table(&columns, report.traffic_rows().map(|row| cells(&row)), "No client has waited in the last minute."))
+        (table(&columns, rows.iter().map(|row| cells(row)), "No client has waited in the last minute."))
         p.small {
             "These are means of the last minute. A request waits for the storage, for the log that the nodes share, "
             "or for a lease, which another client has to give up."

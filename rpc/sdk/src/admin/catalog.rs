@@ -109,6 +109,8 @@ impl Admin {
     calls! { TrafficServiceClient:
         /// The recent traffic and latency of one page of one node's sessions.
         list_session_traffic(ListSessionTrafficRequest) -> ListSessionTrafficResponse;
+        /// One node's clients that have waited longest, by share.
+        list_client_traffic(ListClientTrafficRequest) -> ListClientTrafficResponse;
     }
 
     calls! { MembershipServiceClient:

@@ -65,7 +65,7 @@ const TABLE: &str = "
     tenure.v1.FileServerService/DescribeFileServer         node admin viewer
     tenure.v1.FileServerService/ListSessions               node admin viewer
     tenure.v1.FileServerService/TakeSnapshot               admin
-    tenure.v1.FileService/FindFile                         admin viewer
+    tenure.v1.FileService/FindFile                         node admin viewer
     tenure.v1.IntentService/*                              node server
     tenure.v1.ActionService/*                              node server
     tenure.v1.LeaseService/*                               node server
@@ -93,6 +93,7 @@ const TABLE: &str = "
     tenure.v1.ShareService/DescribeShares                  admin viewer
     tenure.v1.ShareService/TakeProbeTurn                   node
     tenure.v1.StorageService/*                             node
+    tenure.v1.TrafficService/ListClientTraffic             node admin viewer
     tenure.v1.TrafficService/ListSessionTraffic            node admin viewer
 ";
 

@@ -60,6 +60,7 @@ pub(super) fn status_to(status: &Status, coordinator: &Coordinator, options: &Se
         shares: options.shares.iter().flat_map(|shares| shares.statuses()).collect(),
         reports_shares: true,
         awaits_shares: options.shares.as_ref().is_some_and(|shares| shares.are_awaited()),
+        drained_until_resume: options.readiness.is_drained_until_resume(),
         witness: options.witness.clone(),
         addresses: options.pool.iter().flat_map(|pool| pool.statuses()).collect(),
     }

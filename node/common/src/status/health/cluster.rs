@@ -5,14 +5,10 @@ use std::collections::BTreeSet;
 use tenure_catalog::quoted;
 
 use super::{Finding, Trouble, Verdict};
-use crate::status::ClusterReport;
-use crate::status::addresses::{AddressReport, PoolReport};
+use crate::status::addresses::AddressReport;
 use crate::status::domain::DomainReport;
 use crate::status::fences::FenceReport;
-
-/// The next step after a node has stopped answering.
-pub const AFTER_A_LOSS: &str =
-    "Start its machine and its service tenure, and it catches up by itself. If its disk is lost, replace the node (docs/nodes.md).";
+use crate::status::{ClusterReport, MemberReport};
 
 pub(super) fn check_cluster(report: &ClusterReport) -> Vec<Finding> {
     let versions: BTreeSet<&str> = report.members.iter().filter_map(|member| member.version.as_deref()).collect();
@@ -21,8 +17,7 @@ pub(super) fn check_cluster(report: &ClusterReport) -> Vec<Finding> {
     let silence = if report.voters_up() > report.voters() / 2 { Trouble::Down } else { Trouble::OutOfReach };
     for member in report.members.iter().filter(|member| !member.up) {
         let found = format!("no answer from {}", member.address);
-        let advice = if silence == Trouble::Down { AFTER_A_LOSS } else { "Check its machine, and the network between the nodes." };
-        let notice = format!("{} does not answer at {}. {advice}", member.node, member.address);
+        let notice = format!("{} does not answer at {}", member.node, member.address);
         findings
             .push(Finding::new(Verdict::Bad, &member.node, "answers", found).with_notice(notice).degrading(silence, &member.node));
     }
@@ -42,7 +37,7 @@ pub(super) fn check_cluster(report: &ClusterReport) -> Vec<Finding> {
         findings.push(finding.degrading(Trouble::OnlyOnDrained, quoted(&share.name)));
     }
     findings.extend(report.domain.as_ref().and_then(of_domain));
-    findings.extend(of_pool(&report.pool()));
+    findings.extend(of_pool(report));
     findings
 }
 
@@ -55,7 +50,8 @@ fn of_domain(domain: &DomainReport) -> Option<Finding> {
     Some(finding.degrading(Trouble::Domain, domain.headline.unwrap_or("the domain cannot be used")))
 }
 
-fn of_pool(pool: &PoolReport) -> Vec<Finding> {
+fn of_pool(report: &ClusterReport) -> Vec<Finding> {
+    let pool = report.pool();
     let of_address = |AddressReport { address, node, standby, .. }: &AddressReport| {
         let (verdict, found) = match node {
             None => (Verdict::Bad, format!("no node has {address}")),
@@ -66,6 +62,8 @@ fn of_pool(pool: &PoolReport) -> Vec<Finding> {
     };
     let of_nodes = pool
         .problems()
+        // A drained node has a finding of its own, and is meant to take no address.
+        .filter(|(node, _)| !report.member(node).is_some_and(MemberReport::is_drained))
         .map(|(node, found)| Finding::new(Verdict::Warning, node, "address", found.clone()).with_notice(format!("{node} {found}")));
     pool.addresses.iter().map(of_address).chain(of_nodes).collect()
 }

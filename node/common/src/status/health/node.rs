@@ -6,6 +6,7 @@ use raft::types::NodeId;
 use rpc::proto::v1 as pb;
 
 use super::{Finding, Trouble, Verdict, judge_free_space};
+use crate::status::drain::end_in_words;
 
 /// A busy node may be so many entries behind for a moment.
 pub const LAG_MAX: u64 = 10_000;
@@ -18,10 +19,11 @@ pub(super) fn check_node(answer: &pb::StatusResponse, now: u64) -> Vec<Finding> 
     let node = NodeId::new(answer.node).to_string();
     let warning_if = |is_due, check, found| Finding::new(if is_due { Verdict::Warning } else { Verdict::Ok }, &node, check, found);
     let lag = answer.committed_index.saturating_sub(answer.applied_index);
-    let mut findings = vec![
-        warning_if(answer.serving != "ready", "serves", answer.serving.clone()),
-        warning_if(lag > LAG_MAX, "table", format!("{lag} committed log entries not yet applied")),
-    ];
+    let mut serves = warning_if(answer.serving != "ready", "serves", answer.serving.clone());
+    if answer.serving == rpc::Ready::Drained.to_string() {
+        serves = serves.with_notice(format!("{node} is drained {}", end_in_words(answer.drained_until_resume)));
+    }
+    let mut findings = vec![serves, warning_if(lag > LAG_MAX, "table", format!("{lag} committed log entries not yet applied"))];
     if let Some(sync) = answer.sync.filter(|sync| sync.count > 0) {
         let p99 = Duration::from_micros(sync.p99_us);
         findings.push(warning_if(p99 > SLOW, "disk latency", format!("99 of 100 log syncs took less than {p99:.1?}")));
