@@ -108,7 +108,7 @@ def check_each_cause_of_a_refusal_is_named() -> None:
         (unix / "sticky").chmod(0o1777)
         run("setfacl", "-m", "u:1002:r", unix / "listed")
         has(why("unix/private", "read"), "no by mode", "0640", "uid 1001", "--- as one of the others")
-        has(why("unix/private", "write", user="alice"), "yes by mode", "rw- as its owner")
+        has(why("unix/private", "write", "--from", "127.0.0.1", user="alice"), "yes by mode", "rw- as its owner")
         has(why("unix/closed/missing", "read"), "no by mode", "may not traverse 'closed'")
         has(why("unix/listed", "write"), "no by acl", "r-- by the entry user:1002")
         has(why("unix/sticky/file", "delete"), "no by mode", "only a file's owner may delete")

@@ -19,7 +19,14 @@ def administering(smb: str = "") -> Iterator[tuple[Cluster, Browser]]:
     with exporting(smb) as cluster, browsing(cluster.host(1)) as web:
         cluster.do("user", "add", "ada", "groups=administrators")
         cluster.do("web", "enable")
-        web.log_on("ada")
+
+        def logs_on() -> bool:
+            # Chromium gives a request up while the new machines' addresses appear.
+            with contextlib.suppress(Error):
+                return "Overview" in web.log_on("ada")
+            return False
+
+        until("ada logs on", logs_on)
         yield cluster, web
 
 
@@ -28,7 +35,7 @@ def typed(web: Browser, key: str) -> str:
 
 
 def visited(web: Browser, path: str) -> str:
-    """Empty if a page's own refresh has interrupted the visit."""
+    """Returns no text if a page's own refresh has interrupted the visit."""
     with contextlib.suppress(Error):
         return web.visit(path)
     return ""
@@ -270,7 +277,7 @@ def check_typed_text_outlasts_back_and_the_logon() -> None:
     def a_form_comes_back_after_the_logon() -> None:
         web.follow("Users")
         web.unfold("Add a user")
-        cluster.do("session", "end", "--user", "ada")
+        cluster.do("session", "end", "--user", "ada", "--yes")
         has(web.submit("Add", name="zoë", password="hidden-1", repeated="hidden-1", uid="2001"), "Your logon has ended")
         assert "hidden-1" not in web.page.content()
         web.submit("Log on", user="ada", password="wrong")
@@ -301,6 +308,9 @@ def check_typed_text_outlasts_back_and_the_logon() -> None:
 
 
 def check_resets_leave_a_trace_and_spare_the_history() -> None:
+    def history() -> list[dict[str, object]]:
+        return list(cluster.json("change", "list", "--last", "1000")["changes"])
+
     def reset(password: str) -> None:
         fields = {"action": "reset-password", "name": "ann", "key.password": password, "repeated": password, "random": str(next(numbers))}
         equal(helper.send("/users", fields), 200)
@@ -311,13 +321,13 @@ def check_resets_leave_a_trace_and_spare_the_history() -> None:
             cluster.do("user", "add", user)
         cluster.do("server", "set", "help_desk=hal")
         cluster.do("web", "enable")
-        before, helper, numbers = cluster.json("change", "list")["changes"], Forms(cluster.host(1)), itertools.count()
+        before, helper, numbers = history(), Forms(cluster.host(1)), itertools.count()
         assert helper.log_on("hal")
         reset("secret")
         reset("another")
-        changed, same, *_ = cluster.json("change", "list")["changes"]
+        *_, same, changed = history()
         equal([same[key] for key in ("what", "differences")], [changed[key] for key in ("what", "differences")])
         for number in range(205):
             reset(f"password {number}")
-        after = cluster.json("change", "list", "--last", "1000")["changes"]
-        equal((len(after), after[200:]), (200 + len(before), before))
+        after = history()
+        equal((len(after), after[:-200]), (200 + len(before), before))

@@ -171,7 +171,12 @@ impl CatalogNode {
         text: &str,
     ) -> Result<pb::ListOpenFilesResponse, Status> {
         if !wanted.below.trim().is_empty() {
-            wanted.below = file_path::listed(&self.place_of(&wanted.below, "").await?);
+            // A share's name means all its homes. Only a drive's path may need the user's own.
+            let place = match self.place_of(&wanted.below, "").await {
+                Err(status) if status.code() == Code::NotFound => self.place_of(&wanted.below, &wanted.user).await?,
+                found => found?,
+            };
+            wanted.below = file_path::listed(&place);
         }
         let members = self.members().await?;
         let search = self.search(wanted, &self.as_listed(text).await?);

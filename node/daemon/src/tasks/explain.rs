@@ -76,10 +76,7 @@ fn depend_on_address(share: &Record, verdicts: &mut [pb::AccessVerdict]) {
     let hosts = share.list(key::HOSTS).join(", ");
     for verdict in verdicts.iter_mut().filter(|verdict| verdict.verdict != "no") {
         verdict.reason = format!("It depends on the address: the key hosts admits only {hosts}. From there: {}", verdict.reason);
-        if verdict.verdict == "yes" {
-            "partly".clone_into(&mut verdict.verdict);
-            "key".clone_into(&mut verdict.cause);
-        }
+        "partly".clone_into(&mut verdict.verdict);
     }
 }
 

@@ -169,7 +169,8 @@ async fn list(visit: &Visit<'_>, kind: Kind) -> Result<Markup, Status> {
     let states = if kind == Kind::Share { visit.site.surveyor.survey().await?.shares } else { Vec::new() };
     let served_by: BTreeMap<&str, String> = states.iter().map(|share| (share.name.as_str(), share.served_in_words())).collect();
     let (title, columns): (_, &[&str]) = if kind == Kind::Share {
-        ("Shares", &["name~", "path~", "allow~", "size#", "served by", "comment~"])
+        // With the empty column, the table counts as one that needs a wide screen.
+        ("Shares", &["name~", "path~", "allow~", "size#", "served by", "comment~", ""])
     } else if kind == Kind::User {
         ("Users", &["name~", "groups~", "uid#", "state"])
     } else {
