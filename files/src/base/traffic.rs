@@ -270,7 +270,8 @@ mod tests {
             SessionTraffic::default().count(client, Duration::from_millis(1), Waits::default());
             shares[share].forget_former_clients();
         }
-        let requests = |share: &Traffic| Vec::from_iter(share.clients("s").iter().filter_map(|client| Some(client.sums?.requests)));
+        let requests =
+            |share: &Traffic| share.clients("s").iter().filter_map(|client| Some(client.sums?.requests)).collect::<Vec<_>>();
         assert_eq!(shares.each_ref().map(requests), [[2], [1]]);
     }
 

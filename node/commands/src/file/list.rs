@@ -18,7 +18,8 @@ const PAGE_WITHIN: Duration = Duration::from_secs(20);
 /// The arguments of `tenure file list`.
 #[derive(Debug, Args)]
 pub struct FileList {
-    /// Only this share or folder, as projects/plans, a UNC path, or the path on a drive or on a node
+    /// Only this share or folder, as projects/plans, a UNC path, or the path on a drive or on a
+    /// node
     #[arg(value_name = "PATH")]
     below: Option<String>,
     /// Only this user's files

@@ -21,7 +21,8 @@ use crate::value;
 /// The arguments of `tenure file who`.
 #[derive(Debug, Args)]
 pub struct FileWho {
-    /// share/path, a UNC path, an smb:// address, the path on a drive, on a node or within the share, or vol1/<32 hexadecimal digits>
+    /// share/path, a UNC path, an smb:// address, the path on a drive, on a node or within the
+    /// share, or vol1/<32 hexadecimal digits>
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
     /// Accept the answer of a single node, even if it is behind or cut off from the majority

@@ -12,7 +12,8 @@ use crate::remote::{Remote, cluster};
 /// The arguments of `tenure share why`.
 #[derive(Debug, Args)]
 pub struct ShareWhy {
-    /// The file or folder, as projects/plans/q3.xlsx, a UNC path, an smb:// address, or the path on a drive or on a node
+    /// The file or folder, as projects/plans/q3.xlsx, a UNC path, an smb:// address, or the path on
+    /// a drive or on a node
     #[arg(value_name = "PATH")]
     path: String,
     /// The user, as ann or 'EXAMPLE\ann'

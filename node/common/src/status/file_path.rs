@@ -8,8 +8,8 @@ use crate::exit::Failure;
 
 const EXAMPLES: &str = r"write '\\nas\share\a.txt', smb://nas/share/a.txt, share/a.txt, or the path on a node";
 
-/// Takes the share out of a UNC path or an `smb://` address. The server's name does not matter, since
-/// a cluster has many. Any other path stays as it is, because only a node can tell its share.
+/// Takes the share out of a UNC path or an `smb://` address. The server's name does not matter,
+/// since a cluster has many. Any other path stays as it is, because only a node can tell its share.
 pub fn parse(written: &str) -> Result<pb::FindFileRequest, Failure> {
     let wrong = |why: &str| Failure::Usage(format!("'{written}' {why}: {EXAMPLES}"));
     // Explorer's "Copy as path" adds quotes, and the Security tab a mark of the writing direction.

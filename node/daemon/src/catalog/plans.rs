@@ -53,8 +53,8 @@ impl Drafted {
     }
 }
 
-/// The history's line for a reset. A reset to the present password gets it too, or else the help desk
-/// could confirm a guess without a trace.
+/// The history's line for a reset. A reset to the present password gets it too, or else the help
+/// desk could confirm a guess without a trace.
 pub(super) fn new_password(draft: &Draft, user: &str) -> Option<ChangedValues> {
     let user = draft.get(Kind::User, user)?;
     Some(ChangedValues { record: format!("changed {user}"), values: "password_hash: set".to_owned() })

@@ -140,8 +140,8 @@ impl CatalogNode {
         may_serve.then(|| format!("sessions or open files of {} may be left out: {why}", member.node))
     }
 
-    /// Rewrites the text of a search if it is a whole path that names a share. Any other text stays,
-    /// because it may be a part of a path.
+    /// Rewrites the text of a search if it is a whole path that names a share. Any other text
+    /// stays, because it may be a part of a path.
     async fn as_listed(&self, text: &str) -> Result<String, Status> {
         if file_path::parse(text).is_ok_and(|parsed| !file_path::is_relative(&parsed)) {
             match self.place_of(text, "").await {

@@ -1,12 +1,13 @@
 //! Finds the share and the file that an operator means by a path.
 //!
-//! The file service reads the path in each possible way, as for `FindFile`. This module chooses one.
+//! The file service reads the path in each possible way, as for `FindFile`. This module chooses
+//! one.
 
 use std::time::Duration;
 
 use rpc::NearShares as _;
 use rpc::proto::v1 as pb;
-use tenure_catalog::{Record, quoted};
+use tenure_catalog::{HELP_DESK_SINCE, Record, quoted};
 use tenure_common::output::some_of;
 use tenure_common::status::file_path::{self, listed};
 use tonic::Status;
@@ -44,8 +45,8 @@ fn nowhere(asked: &pb::FindFileRequest, places: &[pb::FilePlace]) -> Status {
     Status::not_found(format!("{why}. {ADVICE}"))
 }
 
-/// Chooses the share that the path names, or else the one that has most of the path. The file itself
-/// need not exist, because an operator also asks for deleted ones.
+/// Chooses the share that the path names, or else the one that has most of the path. The file
+/// itself need not exist, because an operator also asks for deleted ones.
 fn choose(asked: &pb::FindFileRequest, places: &[pb::FilePlace]) -> Result<pb::FilePlace, Status> {
     let rank = |place: &&pb::FilePlace| (place.is_home_of_another, place.missing_names);
     if let Some(named) = places.iter().filter(|place| place.is_named).min_by_key(rank) {
@@ -75,6 +76,13 @@ impl CatalogNode {
             Some(front) => front.shares.find(asked.clone()).await,
             None => pb::FindFileResponse::default(),
         };
+        // A node of commit b4a1d849 reads a path without regard to inner shares and homes.
+        if self.coordinator.progress().borrow().rule_level < HELP_DESK_SINCE {
+            return match self.front() {
+                Some(_) => Ok(found.places),
+                None => Err(Status::unavailable("until all nodes are upgraded, only one with an SMB server can read a path")),
+            };
+        }
         let others = self.others.clone().within(FOUND_WITHIN);
         for member in self.members().await?.iter().filter(|member| member.node != self.config.node) {
             if is_complete(&found) {

@@ -26,7 +26,7 @@ pub(super) struct Spellings {
 
 impl Spellings {
     pub(super) fn of(shares: impl Iterator<Item = Record>) -> Spellings {
-        let names_in = |path: &str| Vec::from_iter(path.split('/').filter(|name| !name.is_empty()).map(str::to_owned));
+        let names_in = |path: &str| path.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect::<Vec<_>>();
         let mut all = Spellings::default();
         for share in shares {
             let Some(folder) = folder_of(&share) else { continue };

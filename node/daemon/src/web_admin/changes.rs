@@ -41,7 +41,7 @@ pub(super) fn request(form: &Fields, change: Option<pb::change_catalog_request::
 fn leaves_a_group(form: &Fields) -> bool {
     let [typed, former] = field_names("groups");
     let groups_in =
-        |list: &str| BTreeSet::from_iter(list.split([',', ';']).map(str::trim).filter(|name| !name.is_empty()).map(fold));
+        |list: &str| list.split([',', ';']).map(str::trim).filter(|name| !name.is_empty()).map(fold).collect::<BTreeSet<_>>();
     form.find(&typed).is_some_and(|typed| !groups_in(form.get(&former)).is_subset(&groups_in(typed)))
 }
 
@@ -54,7 +54,7 @@ pub(super) async fn submit(
     premise: Option<Premise>,
 ) -> Result<pb::ChangeWithPlanResponse, Status> {
     let always_asks = form.get(ASKS_FIRST) == ALWAYS || leaves_a_group(form);
-    let options = ChangeOptions { always_asks, premise, ..ChangeOptions::default() };
+    let options = ChangeOptions { premise, always_asks, ..ChangeOptions::default() };
     Box::pin(visit.site.node().change_audited(request(form, change, undo), options)).await
 }
 

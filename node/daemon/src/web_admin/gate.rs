@@ -233,7 +233,7 @@ async fn admit(connection: &Connection, request: Request, make_page: MakePage) -
     let is_of_browser = is_navigation(request.headers());
     let mut query = Fields::parse(uri.query().unwrap_or_default().as_bytes());
     let kept = query.remove(kept::FIELD);
-    let address = url(uri.path(), &Vec::from_iter(query.iter()));
+    let address = url(uri.path(), &query.iter().collect::<Vec<_>>());
     let logon = match cookie_in(request.headers()) {
         Some(cookie) => site.logon_of(&cookie).await?,
         None => None,

@@ -19,8 +19,10 @@ pub(super) async fn advice(site: &Site) -> Markup {
             p { "All nodes answer, so they are probably electing a leader. That takes some seconds." }
         } @else {
             p {
-                (config.node) " gets no answer from " (lost) ". Start each one's machine and its service tenure, or mend the network. "
-                "The cluster serves again by itself once most of its nodes are up. If they are lost for good, follow docs/recovery.md."
+                (config.node) " gets no answer from " (lost) ". "
+                "Start each one's machine and its service tenure, or mend the network. "
+                "The cluster serves again by itself once most of its nodes are up. "
+                "If they are lost for good, follow docs/recovery.md."
             }
         }
         @if let Some(address) = config.http {

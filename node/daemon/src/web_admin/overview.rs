@@ -17,8 +17,8 @@ const REFRESH_SECONDS: u32 = 30;
 pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
     let (report, clients) = visit.site.surveyor.survey_with_clients().await?;
     let addresses: Vec<_> = report.pool().rows().map(|row| cells(&row)).collect();
-    let findings =
-        Vec::from_iter(report.health.notices().into_iter().map(|(verdict, sentence)| (verdict, in_page_words(&sentence))));
+    let findings: Vec<_> =
+        report.health.notices().into_iter().map(|(verdict, sentence)| (verdict, in_page_words(&sentence))).collect();
     let content = html! {
         h1 { "Overview" }
         p #summary class=(mood(&report)) { (report.headline()) }

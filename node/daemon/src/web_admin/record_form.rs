@@ -1,4 +1,5 @@
-//! The form that adds or changes a share, a user, a group or the server. Its fields follow from the catalog's keys.
+//! The form that adds or changes a share, a user, a group or the server. Its fields follow from the
+//! catalog's keys.
 
 use maud::{Markup, html};
 use tenure_catalog::key::Flag;

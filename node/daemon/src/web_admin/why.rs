@@ -55,7 +55,7 @@ fn in_colour(verdict: &pb::AccessVerdict) -> Markup {
 async fn of_all_users(visit: &Visit<'_>, path: &str, address: &str) -> Result<Markup, Status> {
     let node = visit.site.node();
     let (share, _) = node.share_and_path(path, "").await?;
-    let mut users = Vec::from_iter(records::all(visit, Kind::User).await?.into_iter().map(|user| user.name));
+    let mut users: Vec<String> = records::all(visit, Kind::User).await?.into_iter().map(|user| user.name).collect();
     let after = fold(visit.query.get("after"));
     users.retain(|user| fold(user) > after);
     let has_more = users.len() > USERS_PER_PAGE;
