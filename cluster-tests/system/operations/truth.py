@@ -6,11 +6,12 @@ from collections.abc import Iterator
 
 from harness.browser import Browser, browsing
 from harness.client import CREATE, connect, logon
-from harness.cluster import Cluster, put
+from harness.cluster import NETWORK, Cluster, put
 from harness.forms import Forms
 from harness.host import equal, has, until
 from harness.kinds import exporting
 from harness.machines import V4, holders
+from harness.raw_nfs import Nfs
 from playwright.sync_api import Error
 
 
@@ -164,6 +165,9 @@ def check_traffic_has_each_client_in_each_share() -> None:
         idle = "0 B/s"
         equal({user: [rate != idle for rate in rates] for user, rates in one.items()}, {"ann": [False, True], "bob": [True, False], "eve": [True, True]})
         equal({user: [rate != idle for rate in rates] for user, rates in two.items()}, {"bob": [False, True]})
+        put(cluster.open_share("three", "permissions=unix", f"{NETWORK}(insecure)") / "file")
+        Nfs(1001, cluster.host(2)).open("three", "file", writes=True)
+        equal(list(rows("three")), ["NFS client"])
         web.follow("All shares")
         web.look("traffic-by-client")
 
