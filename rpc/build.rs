@@ -7,7 +7,7 @@ use prost::Message as _;
 
 /// Between nodes: the crate `tenure-sdk` has the others.
 const PEER: &str = "proto/tenure/peer/v1/peer.proto";
-const FILES: [&str; 20] = [
+const FILES: [&str; 21] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
@@ -24,6 +24,7 @@ const FILES: [&str; 20] = [
     "proto/tenure/v1/console.proto",
     "proto/tenure/v1/membership.proto",
     "proto/tenure/v1/traffic.proto",
+    "proto/tenure/v1/past.proto",
     "proto/tenure/v1/management.proto",
     "proto/tenure/v1/plan.proto",
     "proto/tenure/v1/help_desk.proto",

@@ -190,6 +190,7 @@ tests:
       - {series: 'tenure_share_free_bytes{job="nas", instance="n1", share="roomy"}', values: "20x40"}
       - {series: 'tenure_share_size_bytes{job="nas", instance="n1", share="roomy"}', values: "100x40"}
       - {series: 'tenure_share_free_bytes{job="nas", instance="n1", share="unknown"}', values: "0x40"}
+      - {series: 'tenure_share_fullest_quota_percent{job="nas", instance="n1", share="roomy"}', values: "104x40"}
       - {series: 'tenure_share_size_bytes{job="nas", instance="n1", share="unknown"}', values: "0x40"}
     promql_expr_test:
       - expr: count by (alertname, share, severity) (ALERTS{alertstate="firing"})
@@ -198,6 +199,7 @@ tests:
           - {labels: '{alertname="TenureShareFills", share="tight", severity="warning"}', value: 1}
           - {labels: '{alertname="TenureShareFills", share="full", severity="warning"}', value: 1}
           - {labels: '{alertname="TenureShareFills", share="full", severity="critical"}', value: 1}
+          - {labels: '{alertname="TenureQuotaFills", share="roomy", severity="warning"}', value: 1}
 
   - name: A cluster stays degraded while its leader changes, and another recovers soon.
     interval: 30s

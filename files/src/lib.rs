@@ -38,24 +38,26 @@ pub use self::base::rate::Rates;
 pub use self::base::settings::ShareSource;
 pub use self::base::terms::*;
 pub use self::base::traffic::{ClientOfShare, Fault, LATENCY_BOUNDS_MICROS, SessionTraffic, Traffic, TrafficTotals};
+pub use self::base::words::BadSearch;
 pub use self::operations::audit::{AUDIT_TARGET, Audited};
 pub use self::operations::caller::{Caller, Needs, Progress, Purpose, Request, SilentWaiter, TooManyWaiting, Waiter};
 pub use self::operations::create::{AtSpecial, Created, PosixOpen, Reconnecting, Wanted};
 pub use self::operations::open::{Copied, Details, Extent, FILE_BYTES_MAX, ListRequest, Open, WriteAt};
+pub use self::operations::past::{NotRestored, RestoreOrder};
 pub use self::operations::posix;
 pub use self::operations::special::{
     FOLDER_MARK, FolderLinks, JUNCTION_MARK, LinkFollower, LinkView, NT_TARGET, SpecialFile, ea_bytes, reparse_tag,
 };
 pub use self::serving::{
-    Busy, ClusterOpen, ClusterSession, Console, LateClient, Member, Notice, Notices, Outage, Round, Shares, Slot, Snapshotting,
-    after_drive, is_at_or_below, is_wanted, may_chown, means_user,
+    Author, Busy, ClusterOpen, ClusterSession, Console, LateClient, Member, Notice, Notices, Outage, Round, Shares, Slot,
+    Snapshotting, after_drive, is_at_or_below, is_wanted, may_chown, means_user,
 };
 pub use self::share::security::{Explanation, KerberosUser, PlannedUsers};
 pub use self::share::{Connecting, NotConnected, Share, samba};
 pub use self::table::{CONTENDED_PAUSE, FenceOrders, LateChange, OwnNode, Service};
 pub use policy::{
-    ExportOptions, Homes, NfsSecurity, PIPES, Permissions, Protocol, Recycling, ServerRules, ShareConfig, ShareSpec, Standing,
-    UnixRules, UnknownOption, UnknownSecurity,
+    ExportOptions, Homes, NfsSecurity, PIPES, Permissions, Protocol, Recycling, Retention, ServerRules, ShareConfig, ShareSpec,
+    Standing, UnixRules, UnknownOption, UnknownSecurity,
 };
 pub use storage::{NoRoom, SnapshotFolder, Threads, without_private_characters};
 pub use tenure_sdk::waits;

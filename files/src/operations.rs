@@ -11,6 +11,7 @@
 //! | `posix` | the same files by their ids, as NFS clients use them |
 //! | `space`, `spelling` | the room and the names as one client sees them |
 //! | `deletion`, `recycle` | what happens to a deleted file |
+//! | `past` | the versions in bins and snapshots, which operators search and restore |
 //! | `custody` | answers before the log has the request |
 //! | `once`, `unfinished`, `left_open` | the requests that meet the remains of a lost node |
 
@@ -23,6 +24,7 @@ pub(crate) mod left_open;
 pub(crate) mod names;
 pub(crate) mod once;
 pub(crate) mod open;
+pub(crate) mod past;
 pub mod posix;
 pub(crate) mod recycle;
 mod space;

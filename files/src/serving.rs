@@ -10,9 +10,11 @@
 //! | `outage`, `rounds`, `fencing` | notice storage that hangs, and follow a fence |
 //! | `notices`, `doubts` | act on the table's orders, and on what a lost node has left |
 //! | `upkeep`, `pace`, `snapshots` | the regular work |
+//! | `audit`, `past`, `space` | keep and search the clients' changes, restore files, and count the space that they use |
 //! | `queries`, `console`, `find`, `readings`, `users` | answer operators and other nodes |
 
 mod answer;
+mod audit;
 mod console;
 mod doubts;
 mod fencing;
@@ -25,6 +27,7 @@ mod notices;
 mod outage;
 mod overlaps;
 mod pace;
+mod past;
 mod permissions;
 mod polling;
 mod queries;
@@ -33,6 +36,7 @@ mod rounds;
 mod shares;
 pub(crate) mod slot;
 mod snapshots;
+mod space;
 mod supervisor;
 mod upkeep;
 mod users;
@@ -43,11 +47,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use identity::auth::Users;
+use identity::Accounts;
 use rpc::NearTable;
 use tenure_sdk::Admin;
 use tokio::sync::watch;
 
+pub use self::audit::Author;
 pub use self::console::{ClusterOpen, ClusterSession, Console, is_at_or_below, is_wanted, means_user};
 pub use self::fencing::Busy;
 pub use self::members::Member;
@@ -59,6 +64,7 @@ use self::shares::Running;
 pub use self::shares::Shares;
 pub use self::slot::Slot;
 pub use self::snapshots::{LateClient, Snapshotting};
+use crate::share::security::Ids;
 use crate::table::Service;
 
 /// How long another node may take to compare its users. `tenure doctor` waits three seconds for the result.
@@ -70,7 +76,7 @@ impl Shares {
         self: &Arc<Self>,
         near: NearTable,
         others: Admin,
-        users: Users,
+        accounts: Accounts<'_>,
         service: watch::Receiver<Option<Arc<Service>>>,
     ) -> BoxFuture<'_, ()> {
         let cluster = volume_hooks::NodeCluster::new(self, service.clone());
@@ -78,7 +84,7 @@ impl Shares {
             node: near.node().to_string(),
             near: near.clone(),
             others: others.clone().within(USERS_WITHIN),
-            users,
+            ids: Ids::new(accounts),
         });
         self.fencing.service.get_or_init(|| service);
         Box::pin(async move {

@@ -6,6 +6,7 @@ mod folders;
 mod homes;
 mod quota;
 pub mod samba;
+pub(crate) mod scan;
 pub(crate) mod security;
 mod usage;
 mod version;

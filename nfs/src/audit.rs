@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use files::posix::Inode;
-use files::{Audited, Fault, Name, ShareSpec};
+use files::{Audited, Author, Fault, Name, ShareSpec, Shares};
 use lease::FileId;
 
 use crate::credential::Credential;
@@ -11,6 +11,7 @@ use crate::status::Status;
 
 /// The sender of a request, as the log names it.
 pub(crate) struct Sender<'a> {
+    pub(crate) shares: &'a Shares,
     pub(crate) user: &'a Credential,
     pub(crate) address: SocketAddr,
     /// The folder at which the sender's paths begin, if that depends on the user.
@@ -38,7 +39,7 @@ impl Sender<'_> {
         asked: impl FnOnce() -> Audited,
     ) {
         let is_refused = status.fault() == Some(Fault::Denied);
-        if is_refused && audited.is_empty() && share.audit {
+        if is_refused && audited.is_empty() && share.audits() {
             audited.push(asked());
         }
         for audited in audited.iter().filter(|audited| is_refused || audited.action != Audited::OPEN) {
@@ -47,13 +48,14 @@ impl Sender<'_> {
     }
 
     pub(crate) fn log_refused_connect(&self, share: &ShareSpec, status: Status) {
-        if share.audit {
+        if share.audits() {
             self.log(share, &Audited { action: "connect", path: String::new(), to: None }, status);
         }
     }
 
     fn log(&self, share: &ShareSpec, audited: &Audited, status: Status) {
         let result = if status == Status::OK { "ok" } else { status.name() };
-        audited.log(&share.name, self.home.as_deref(), &self.user.name(), &self.address.to_string(), result);
+        let author = Author { user: &self.user.name(), address: &self.address.to_string(), home: self.home.as_deref() };
+        self.shares.audit(share, audited, author, result);
     }
 }

@@ -5,12 +5,13 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use files::Shares;
 
 use crate::client::{Client, Principal};
 use crate::life::Life;
+use crate::state::Part;
 
 /// Linux renews a lease at most every 5 s, so a shorter lease would leave it no margin.
 const ANNOUNCED_LEASE_MIN: Duration = Duration::from_secs(10);
@@ -61,9 +62,16 @@ impl Life {
     }
 
     /// Closes a client's opens on the shares that are not exported to its address.
+    ///
+    /// The state on a removed share stays for a lease, because a program has to keep its lock if the
+    /// operator adds the share again.
     pub(crate) async fn close_unexported(&self, client: &Client) {
         let address = client.address();
         client.shares.lock().retain(|share| is_exported(&self.shares, *share, address));
-        self.revoke(client, |part| !is_exported(&self.shares, part.share, address)).await;
+        let goes = |part: &Part| match self.shares.with_id(part.share) {
+            Some(slot) => !slot.config().exports_to(address),
+            None => self.missed_since.lock().entry(part.share).or_insert_with(Instant::now).elapsed() > self.config.lease_time,
+        };
+        self.revoke(client, goes).await;
     }
 }

@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-const FILES: [&str; 19] = [
+const FILES: [&str; 20] = [
     "proto/tenure/v1/command.proto",
     "proto/tenure/v1/outcome.proto",
     "proto/tenure/v1/lease.proto",
@@ -19,6 +19,7 @@ const FILES: [&str; 19] = [
     "proto/tenure/v1/console.proto",
     "proto/tenure/v1/membership.proto",
     "proto/tenure/v1/traffic.proto",
+    "proto/tenure/v1/past.proto",
     "proto/tenure/v1/management.proto",
     "proto/tenure/v1/plan.proto",
     "proto/tenure/v1/help_desk.proto",

@@ -133,14 +133,14 @@ impl SmbServer {
 
     fn supervise(&self, (shares, pool): Served, near: NearTable, others: Admin) {
         let (acceptor, service) = (self.acceptor.clone(), self.service.clone());
-        let (address, users, cluster) = (acceptor.address, acceptor.config.users.clone(), (near.clone(), others.clone()));
+        let (address, config, cluster) = (acceptor.address, Arc::clone(&acceptor.config), (near.clone(), others.clone()));
         let listeners = Listeners {
             address,
             accept: Arc::new(move |listener| Box::pin(acceptor.clone().run(listener))),
             shares: Arc::clone(&shares),
             service: service.clone(),
         };
-        let shares = async move { shares.supervise(cluster.0, cluster.1, users, service).await };
+        let shares = async move { shares.supervise(cluster.0, cluster.1, config.accounts(), service).await };
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(shares));
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(pool.run(near, others, listeners)));
     }

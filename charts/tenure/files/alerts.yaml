@@ -172,6 +172,13 @@ groups:
         annotations:
           summary: The share {{ $labels.share }} of {{ $labels.job }} has {{ $value | humanizePercentage }} left.
           description: Clients cannot write to a full share. Delete files, or raise its size or that of its file system.
+      - alert: TenureQuotaFills
+        expr: max by (namespace, job, share) (tenure_share_fullest_quota_percent) >= 90
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A quota in the share {{ $labels.share }} of {{ $labels.job }} is {{ $value }} % used.
+          description: '`tenure status` names the home, folder or user. Raise the quota, or have files deleted.'
       - alert: TenureShareStorageErrors
         expr: increase(tenure_share_errors_total{cause="storage"}[15m]) > 0
         labels: {severity: warning}

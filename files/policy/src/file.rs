@@ -175,6 +175,13 @@ pub fn with_inherited_acls(folders: &[Vec<u8>]) -> Vec<Vec<u8>> {
     folders.iter().scan(None, complete).collect()
 }
 
+/// The descriptor to store with a copy of a file, so that the copy has the same ACL in any place.
+/// A file that has never had an ACL gets none.
+pub fn for_copy(share: &ShareConfig, own: &[u8], above: &[Vec<u8>], kind: Kind) -> Vec<u8> {
+    let kept = Descriptor::kept(own);
+    if has_default_acl(own, above) && !kept.is_of_host_user() { own.to_vec() } else { kept.completed(share, above, kind).to_keep() }
+}
+
 /// False if the mode of one of these folders keeps the user from traversing it.
 pub fn traverses(token: &Token, folders: &[Vec<u8>]) -> bool {
     let candidates = folders.iter().filter(|folder| Descriptor::may_limit_x(folder));

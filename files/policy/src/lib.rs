@@ -15,16 +15,19 @@ pub mod file;
 pub mod list;
 pub mod model;
 mod recycling;
+mod retention;
 mod spec;
 #[cfg(test)]
 mod tests;
 mod unix;
 pub mod unix_marks;
 mod unix_numbers;
+pub mod widening;
 
 pub use self::descriptor::Descriptor;
 pub use self::export::{ExportOptions, NfsSecurity, UnknownOption, UnknownSecurity};
 pub use self::recycling::{BINS, Recycling, has_bins_in, is_of_bins, may_be_parent_of_bins};
+pub use self::retention::Retention;
 pub use self::spec::{Homes, PIPES, Protocol, ServerRules, ShareConfig, ShareSpec, Standing, is_variable, names};
 pub use self::unix::{Mapped, OwnerChange, Permissions, UnixRules, own_ids};
 pub use self::unix_numbers::UnixNumber;

@@ -1,8 +1,8 @@
 //! The settings of a share's recycle bins, and the paths that may lead into one (docs/recycle.md).
 
-use std::time::{Duration, SystemTime};
-
 use storage::{Name, Pattern, SmbPath};
+
+use crate::retention::Retention;
 
 /// The folder that has the bins of a share.
 pub const BINS: &str = ".recycle";
@@ -10,19 +10,10 @@ pub const BINS: &str = ".recycle";
 /// The settings of a share's recycle bins.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Recycling {
-    /// How long a file stays in a bin. None keeps it until its user deletes it there.
-    pub age: Option<Duration>,
+    /// How long a file stays in a bin.
+    pub retention: Retention,
     /// The deletion of a file is final if it has such a name, or lies in a folder that has.
     pub except: Vec<Pattern>,
-    /// A longer `age` from before an operator's change, and the time until which that counts.
-    pub former: Option<(Option<Duration>, SystemTime)>,
-}
-
-impl Recycling {
-    /// The age that counts now.
-    pub fn present_age(&self) -> Option<Duration> {
-        self.former.filter(|(_, until)| SystemTime::now() < *until).map_or(self.age, |(age, _)| age)
-    }
 }
 
 /// True if this path may lead into a bin.

@@ -16,6 +16,7 @@ use terms::access::AccessMask;
 
 use crate::export::{ExportOptions, NfsSecurity};
 use crate::recycling::Recycling;
+use crate::retention::Retention;
 use crate::unix::{Permissions, UnixRules};
 
 /// The share of named pipes, which every server has.
@@ -112,8 +113,10 @@ pub struct ShareSpec {
     pub browseable: bool,
     /// Its remark in that list.
     pub comment: String,
-    /// The node logs who changes which file, and each refusal.
-    pub audit: bool,
+    /// The node writes each change of a file, and each refusal, to its own log.
+    pub logs_audit: bool,
+    /// Set if the node stores those events in the share.
+    pub audit_keep: Option<Retention>,
     /// The share lacks the key `early_answers`, and is not continuously available. So it gets early
     /// answers, although Linux does not get them for its opens.
     pub early_by_default: bool,
@@ -190,6 +193,16 @@ impl ShareSpec {
             (Some(Permissions::Unix), false) => HostView::UnixHidingDotFiles,
             (Some(Permissions::Windows) | None, _) => HostView::Windows,
         }
+    }
+
+    /// True if the node logs or stores what clients do.
+    pub fn audits(&self) -> bool {
+        self.logs_audit || self.audit_keep.is_some()
+    }
+
+    /// The names of its top up to the first that depends on the user. Operators' paths begin there.
+    pub fn fixed_top(&self) -> &[String] {
+        self.top.split(|name| is_variable(name)).next().unwrap_or_default()
     }
 
     /// True if its folder depends on the user.

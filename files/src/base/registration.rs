@@ -4,12 +4,14 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use parking_lot::{Mutex, RwLock};
 use policy::ShareSpec;
 use storage::{Quota, Storage};
 use tokio_util::sync::CancellationToken;
 
+use super::event_queue::EventQueue;
 use super::rate::Limiter;
 use super::traffic::Traffic;
 
@@ -24,6 +26,9 @@ pub(crate) struct Registration {
     pub(crate) warnings: Mutex<BTreeMap<Concern, String>>,
     /// The quota that binds all users of the share, as of the last review.
     pub(crate) quota: Mutex<Option<Quota>>,
+    /// The used percentage of the fullest quota inside the share. Only one node measures it.
+    pub(crate) fullest_quota: AtomicU64,
+    pub(crate) events: EventQueue,
     /// The storage on which the node has last served the share. None if it never has, and for a
     /// share inside another.
     pub(crate) storage: Mutex<Option<Storage>>,
@@ -37,8 +42,11 @@ pub(crate) enum Concern {
     Size,
     QuotaUsage,
     Quotas,
+    QuotaFull,
     Snapshots,
     Recycling,
+    Audit,
+    AuditExpiry,
     Nfs,
     /// This client has asked for a version of NFS that it cannot get.
     NfsVersion(IpAddr),

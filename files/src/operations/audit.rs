@@ -22,19 +22,12 @@ pub struct Audited {
 impl Audited {
     /// The action of an open that has failed. It is logged only if it was refused.
     pub const OPEN: &str = "open";
-
-    /// Writes the line. Each name is a quoted field, so that no name can forge another line or field.
-    /// `home` is the [folder](Share::home) at which the paths begin.
-    pub fn log(&self, share: &str, home: Option<&str>, user: &str, address: &str, result: &str) {
-        let Audited { action, path, to } = self;
-        tracing::info!(target: AUDIT_TARGET, action, user, address, share, home, path = path.as_str(), to = to.as_deref(), result);
-    }
 }
 
 impl Caller<'_> {
     /// Notes the action for the audit log, if the share has one.
     pub(crate) fn audit(&mut self, share: &Share, action: &'static str, path: impl FnOnce() -> SmbPath, to: Option<&SmbPath>) {
-        if share.config().audit {
+        if share.config().audits() {
             self.waiter.note(Progress::Audited(Audited { action, path: in_full(&path()), to: to.map(in_full) }));
         }
     }

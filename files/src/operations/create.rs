@@ -54,7 +54,8 @@ impl Share {
         mut wanted: Wanted,
         maker: Option<Arc<Maker>>,
     ) -> Result<Created> {
-        let audited = self.config().audit.then(|| (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE)));
+        let audited =
+            self.config().audits().then(|| (wanted.path.clone(), wanted.options.contains(CreateOptions::DELETE_ON_CLOSE)));
         caller.enter(self)?;
         let _room = match caller.reserve_for_open(&wanted.path).await {
             Ok(room) => room,

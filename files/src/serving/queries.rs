@@ -94,7 +94,7 @@ impl Shares {
 
     /// None until the SMB server has started.
     pub(super) async fn user_buckets(&self) -> Option<UserBuckets> {
-        let users = self.running.get()?.users.clone();
+        let users = self.running.get()?.ids.users.clone();
         tokio::task::spawn_blocking(move || UserBuckets::of(&users)).await.ok()
     }
 

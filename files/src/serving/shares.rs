@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
-use identity::auth::Users;
 use lease::{ShareId, VolumeId};
 use parking_lot::Mutex;
 use policy::{ServerRules, ShareConfig, ShareSpec};
@@ -22,6 +21,7 @@ use crate::base::budget::TableBudget;
 use crate::base::notify::Signals;
 use crate::base::settings::Settings;
 use crate::share::Share;
+use crate::share::security::Ids;
 use crate::table::fencing::Fencing;
 
 /// The shares of a node: those in its configuration, and those in the cluster's catalog.
@@ -51,6 +51,8 @@ pub struct Shares {
     pub(super) is_ceph_daemon_away: AtomicBool,
     /// For each file system's device, the time at which the node last had a share on it checked.
     pub(super) device_checks: Mutex<BTreeMap<u64, Instant>>,
+    /// Held during a regular scan, so that the node scans one share at a time.
+    pub(super) scan_turn: tokio::sync::Mutex<()>,
 }
 
 /// What the shares know once their node runs.
@@ -59,7 +61,7 @@ pub(super) struct Running {
     pub(super) node: String,
     pub(super) near: NearTable,
     pub(super) others: Admin,
-    pub(super) users: Users,
+    pub(super) ids: Ids,
 }
 
 impl Shares {

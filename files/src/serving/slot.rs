@@ -1,6 +1,7 @@
 //! One share of a node's list, served or not.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use identity::Token;
@@ -40,6 +41,16 @@ pub struct Slot {
     pub(super) supervisor_thread: Threads,
     pub(super) try_threads: Threads,
     pub(super) outage: Mutex<Outage>,
+    pub(super) scanning: Scanning,
+}
+
+/// This node's counts of a share's files.
+#[derive(Debug, Default)]
+pub(super) struct Scanning {
+    /// True from an operator's request, or from the start of a regular scan, to the scan's end.
+    pub(super) is_wanted: watch::Sender<bool>,
+    /// The reason why the last scan has failed.
+    pub(super) problem: Mutex<Option<storage::Error>>,
 }
 
 /// See [`pb::ShareStatus`].
@@ -71,6 +82,7 @@ impl Slot {
             supervisor_thread: Threads::new(1),
             try_threads: Threads::new(TRIES_MAX),
             outage: Mutex::default(),
+            scanning: Scanning::default(),
         }
     }
 
@@ -101,6 +113,12 @@ impl Slot {
             (space.size_bytes, space.free_bytes) = (space.size_bytes.min(quota.size_bytes), space.free_bytes.min(quota.free_bytes));
         }
         Some(space)
+    }
+
+    /// The used percentage of the fullest quota inside the share, such as a home's. It is 0 on all
+    /// nodes but one.
+    pub fn fullest_quota_percent(&self) -> u64 {
+        self.registration.fullest_quota.load(Ordering::Relaxed)
     }
 
     /// Waits until the node serves the share or knows why it cannot. The error says why it does not serve it.

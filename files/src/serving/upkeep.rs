@@ -71,6 +71,10 @@ impl Shares {
         tokio::join!(
             slot.registration.contain("the review of its quotas and snapshots", self.review_regularly(slot)),
             slot.registration.contain("the emptying of its recycle bins", self.empty_bins_regularly(slot)),
+            slot.registration.contain("the writing of its audit log", Box::pin(self.store_events(slot))),
+            slot.registration.contain("the expiry of its audit log", self.expire_events_regularly(slot)),
+            slot.registration.contain("the count of its files", Box::pin(self.scan_regularly(slot))),
+            slot.registration.contain("the watch of its quotas", Box::pin(self.watch_quotas(slot))),
         );
     }
 
@@ -96,7 +100,7 @@ impl Shares {
         let (mut emptied, mut list) = (None::<Instant>, self.list.subscribe());
         loop {
             let share = slot.await_working().await;
-            let age = share.config().recycle.as_ref().and_then(|recycling| recycling.age);
+            let age = share.config().recycle.as_ref().and_then(|recycling| recycling.retention.age);
             let Some(every) = age.map(|age| (age / 10).clamp(BINS_EVERY.0, BINS_EVERY.1)) else {
                 share.warn(Concern::Recycling, None);
                 drop(share);
@@ -118,7 +122,7 @@ impl Shares {
     }
 
     /// True if no node with an earlier name serves the share. Two nodes that both think so do no harm.
-    fn is_first_to_serve(&self, share: ShareId) -> bool {
+    pub(super) fn is_first_to_serve(&self, share: ShareId) -> bool {
         let Some((running, members)) = self.running.get().zip(self.members()) else { return false };
         let serves = |member: &Member| member.share(share).is_some_and(|share| share.served && !share.hangs);
         !members.iter().any(|member| member.name < running.node && serves(member))
@@ -129,7 +133,7 @@ impl Shares {
 }
 
 impl Slot {
-    async fn await_working(&self) -> Arc<Share> {
+    pub(super) async fn await_working(&self) -> Arc<Share> {
         let mut states = self.state.subscribe();
         let share =
             states.wait_for(|state| state.served.is_some() && !state.hangs).await.ok().and_then(|state| state.served.clone());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use identity::{Accounts, Token};
-use policy::{NfsSecurity, is_variable};
+use policy::NfsSecurity;
 use storage::SmbPath;
 use tenure_boxed::boxed;
 
@@ -33,7 +33,7 @@ impl Share {
         };
         let share = |view| Arc::new(self.beside(Arc::clone(&self.registration), view));
         let own = user.filter(|user| !user.is_machine()).and_then(|user| top(&config.top, Some(&user.name)));
-        let fixed = top(config.top.split(|name| is_variable(name)).next()?, None)?;
+        let fixed = top(config.fixed_top(), None)?;
         Some(share(View { is_above_homes: true, home: own.map(|own| share(view(own))), ..view(fixed) }))
     }
 

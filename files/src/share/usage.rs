@@ -1,5 +1,6 @@
 //! Measures how much of its quota a share or a home has used, for administrators.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use policy::{ShareSpec, is_variable};
@@ -68,7 +69,7 @@ impl Share {
         if !volume.mount().is_of_ceph() && (config.top.is_empty() || volume.mount().is_remote()) {
             return;
         }
-        let Some(above_homes) = config.top.split(|name| is_variable(name)).next().and_then(|names| top(names, None)) else {
+        let Some(above_homes) = top(config.fixed_top(), None) else {
             return;
         };
         let read = move || {
@@ -99,12 +100,23 @@ impl Share {
         let most = if request.page_size == 0 { HOMES_PER_PAGE } else { request.page_size.min(HOMES_PER_PAGE) } as usize;
 
         let homes = self.run(Cost::Long, move || homes_after(&volume, &config.top, &after)).await?;
+        let scan = self.last_scan().await?.unwrap_or_default();
+        let mut scanned: BTreeMap<&str, u64> = scan.folders.iter().map(|folder| (folder.name.as_str(), folder.bytes)).collect();
+        if scan.begun > 0 {
+            scanned.insert("", scan.folders.iter().map(|folder| folder.bytes).fold(0, u64::saturating_add));
+        }
         let (mut folders, begun) = (Vec::new(), Instant::now());
         for (home, path) in homes {
             if folders.len() == most || !folders.is_empty() && begun.elapsed() > PAGE_WITHIN {
                 return Ok(pb::ListShareUsageResponse { folders, more: true });
             }
-            folders.extend(self.usage_of(settings, path).await.map(|usage| pb::FolderUsage { home, ..usage }));
+            let Some(mut usage) = self.usage_of(settings, path).await else { continue };
+            if usage.used_bytes.is_none() && usage.problem.is_empty() {
+                usage.used_bytes = scanned.get(home.as_str()).copied();
+                usage.scanned = usage.used_bytes.map(|_| scan.begun);
+                usage.quota_bytes = self.config().size;
+            }
+            folders.push(pb::FolderUsage { home, ..usage });
         }
         Ok(pb::ListShareUsageResponse { folders, more: false })
     }

@@ -44,6 +44,11 @@ impl View {
         (self.uses_handles && !self.checks_whole_paths).then_some(self.top.len())
     }
 
+    /// The view of the node itself. As for NFS, no permission binds root there.
+    pub(crate) fn of_handles(top: Vec<Name>) -> View {
+        View { top, uses_handles: true, ..View::default() }
+    }
+
     /// Derives this user's view of previous versions, whose access rules go by paths.
     pub(super) fn for_versions(&self, top: Vec<Name>) -> View {
         let (of_host, ids) = (self.of_host.lock().clone().into(), self.ids.clone());

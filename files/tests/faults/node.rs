@@ -59,7 +59,9 @@ pub(crate) fn run(setup: &Setup) {
                 incarnation(&shares, &near, &options, &clients, &present).await;
             }
         };
-        tokio::join!(shares.supervise(near.clone(), others, Users::default(), service), serve);
+        let accounts =
+            identity::Accounts { names: &identity::auth::ServerNames::new("node"), users: &Users::default(), domain: None };
+        tokio::join!(shares.supervise(near.clone(), others, accounts, service), serve);
     });
 }
 

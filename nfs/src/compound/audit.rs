@@ -46,7 +46,7 @@ impl Compound {
             Audited { action: asked.action, path: path_of(subject.as_ref(), asked.name.as_ref()), to }
         };
         let config = share.config();
-        if config.audit {
+        if config.audits() {
             self.sender().log_request(&config, audited, status, name_request);
         }
     }
@@ -55,6 +55,6 @@ impl Compound {
         let current = self.current.as_ref();
         let user = current.and_then(|file| file.export.as_ref()).map_or(&self.credential, |export| &export.credential);
         let home = current.and_then(|file| file.inode.as_ref()?.share.home());
-        Sender { user, address: self.peer.client, home }
+        Sender { shares: &self.life.shares, user, address: self.peer.client, home }
     }
 }

@@ -98,7 +98,7 @@ impl Incoming {
     }
 
     pub(super) fn sender(&self) -> Sender<'_> {
-        Sender { user: &self.credential, address: self.peer.client, home: None }
+        Sender { shares: &self.life.shares, user: &self.credential, address: self.peer.client, home: None }
     }
 
     /// Fails unless a share serves this client with NFS 3 now.
@@ -224,7 +224,7 @@ impl Attempt<'_> {
             (_, Some(inode)) => inode,
             (_, None) => self.share.inode(caller, key.file).await.map_err(stale)?,
         };
-        if self.share.config().audit {
+        if self.share.config().audits() {
             self.found.push(inode.clone());
         }
         Ok(inode)

@@ -14,8 +14,20 @@ use super::text::trimmed_name;
 use super::{Draft, Kind, Record, Refusal, Type, key, quoted, values};
 
 /// The keys that keep their values if a document leaves them out.
-const KEPT_IF_OMITTED: [&str; 11] =
-    ["id", "sid", "uid", "gid", "disabled", "password_hash", "keytab", "realm", "resolved", "literal_path", "unix_files"];
+const KEPT_IF_OMITTED: [&str; 12] = [
+    "id",
+    "sid",
+    "uid",
+    "gid",
+    "disabled",
+    "password_hash",
+    "keytab",
+    "realm",
+    "resolved",
+    "literal_path",
+    "unix_files",
+    "audit_keep",
+];
 
 /// How a setting changes a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -133,6 +133,8 @@ share_keys! {
     ENCRYPT: Flag("encrypt", false);
     PREFER_ENCRYPTION: Flag("prefer_encryption", false);
     AUDIT: Flag("audit", false);
+    // A new share gets a time, so a record keeps this key even if it is `false`.
+    AUDIT_KEEP: Key("audit_keep", Type::Age);
     FOLLOW_SYMLINKS: Flag("follow_symlinks", false);
     // A new share gets `true`, so a record keeps this flag even if it is `false`.
     UNIX_FILES: Flag("unix_files", false);
@@ -152,9 +154,9 @@ share_keys! {
     DURABLE_TIMEOUT: Key("durable_timeout", Type::Time);
 }
 
-/// True for a flag that a record keeps whatever its value is.
+/// True for a key that a record keeps whatever its value is.
 pub(super) fn is_kept_at_default(name: &str) -> bool {
-    [EARLY_ANSWERS.name, UNIX_FILES.name].contains(&name)
+    [EARLY_ANSWERS.name, UNIX_FILES.name, AUDIT_KEEP.name].contains(&name)
 }
 
 /// A user with this flag cannot log on, and keeps the password, the SID and the groups.

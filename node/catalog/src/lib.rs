@@ -56,13 +56,13 @@ pub use keys::{Kind, Type};
 pub use nesting::{OF_VOLUME, folder_of};
 pub use purpose::Purpose;
 pub use record::Record;
-pub use retention::snapshots_to_keep;
+pub use retention::{AUDIT_KEEP_SINCE, snapshots_to_keep};
 pub use roles::{HELP_DESK_SINCE, staff_of};
 pub use snapshots::{Schedule, meets, snapshot_folder};
 pub use suggestion::nearest;
 pub use text::{invisible_character, printable, quoted, trimmed_name};
 pub use units::{Capacity, NotAValue, Period, Size, truth};
-pub use values::{LIST_ITEMS_MAX, dialect, from_hex, hex, network};
+pub use values::{LIST_ITEMS_MAX, age_of, dialect, from_hex, hex, network};
 
 /// Why a change was refused, as a sentence for operators. It never has a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -7,7 +7,8 @@ use storage::Pattern;
 use super::accounts::{group_sids, unix_id};
 use super::draft::Records;
 use super::key::{self, Key};
-use super::{Draft, Kind, Record, Refusal, quoted, retention, values};
+use super::retention::Retained;
+use super::{Draft, Kind, Record, Refusal, quoted, values};
 
 /// The keys that do nothing without Unix permissions.
 const OF_UNIX: [&Key; 13] = [
@@ -69,12 +70,8 @@ pub(super) fn read(share: &Record, catalog: &impl Records, spec: &mut ShareSpec)
     (spec.hide_unreadable, spec.delete_vetoed) = (share.flag(key::HIDE_UNREADABLE), share.flag(key::DELETE_VETOED));
     let patterns = |key: &Key| share.list(key).iter().filter_map(|pattern| Pattern::parse(pattern).ok()).collect();
     spec.veto = patterns(key::VETO);
-    spec.recycle = share.text(key::RECYCLE).map(|age| {
-        let mut recycling = Recycling::default();
-        (recycling.age, recycling.except) = (values::age_of(age), patterns(key::RECYCLE_EXCEPT));
-        recycling.former = retention::former_age(share);
-        recycling
-    });
+    spec.recycle = Retained::Bins.for_files(share).map(|retention| Recycling { retention, except: patterns(key::RECYCLE_EXCEPT) });
+    spec.audit_keep = Retained::Events.for_files(share);
     (spec.make_folders, spec.acl_attribute) = (share.flag(key::MAKE_FOLDERS), share.text(key::ACL_ATTRIBUTE).map(str::to_owned));
     spec.unix.guest_only = share.flag(key::GUEST_ONLY);
     let (unix, mode) = (&mut spec.unix, |key: &Key, default| share.text(key).and_then(values::mode).unwrap_or(default));

@@ -3,26 +3,32 @@
 //!
 //! The share's record keeps the former retention under a key that operators do not see.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 use super::{Draft, Kind, Period, Record, Schedule, key, values};
 
 const GRACE: Duration = Duration::from_secs(24 * 3600);
 /// The keys of the former retentions.
-pub(super) const FORMER_RETENTIONS: [&str; 2] = [Retained::Bins.former_key(), Retained::Snapshots.former_key()];
+pub(super) const FORMER_RETENTIONS: [&str; 3] =
+    [Retained::Bins.former_key(), Retained::Snapshots.former_key(), Retained::Events.former_key()];
+/// The `audit_keep` of a new share, and of one that has only `audit=true`.
+pub(super) const DEFAULT_AUDIT_KEEP: &str = "90d";
+/// The rule level from which a share may have the key `audit_keep`.
+pub const AUDIT_KEEP_SINCE: u32 = 28;
 
 /// The things that a share keeps for a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Retained {
     Bins,
     Snapshots,
+    Events,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Retention {
     /// The age of the oldest thing that stays. The highest number means no limit.
     seconds: u64,
-    /// The number of snapshots that stay. Bins have no such limit, and 0 here.
+    /// The number of snapshots that stay. Bins and events have no such limit, and 0 here.
     count: u64,
 }
 
@@ -53,14 +59,36 @@ impl Retained {
         match self {
             Retained::Bins => "former_recycle",
             Retained::Snapshots => "former_schedule",
+            Retained::Events => "former_audit_keep",
         }
     }
 
-    /// The retention that the share's keys give. None if the share has no bins or no schedule.
+    /// The value of the key that has the age. None if the share keeps nothing of this kind.
+    pub(super) fn age(self, share: &Record) -> Option<&str> {
+        match self {
+            Retained::Bins => share.text(key::RECYCLE),
+            Retained::Snapshots => None,
+            Retained::Events => {
+                share.text(key::AUDIT_KEEP).or(share.flag(key::AUDIT).then_some(DEFAULT_AUDIT_KEEP)).filter(|age| *age != "false")
+            }
+        }
+    }
+
+    /// That age for the file service, with a longer one that still counts.
+    pub(super) fn for_files(self, share: &Record) -> Option<files::Retention> {
+        let former = || {
+            let Former { retention, until } = self.former(share)?;
+            let age = (retention.seconds < u64::MAX).then(|| Duration::from_secs(retention.seconds));
+            Some((age, UNIX_EPOCH.checked_add(Duration::from_secs(until?))?))
+        };
+        Some(files::Retention { age: values::age_of(self.age(share)?), former: former() })
+    }
+
+    /// The retention that the share's keys give. None if the share keeps nothing of this kind.
     pub(super) fn retention(self, share: &Record) -> Option<Retention> {
         match self {
-            Retained::Bins => {
-                let age = values::age_of(share.text(key::RECYCLE)?);
+            Retained::Bins | Retained::Events => {
+                let age = values::age_of(self.age(share)?);
                 Some(Retention { seconds: age.map_or(u64::MAX, |age| age.as_secs()), count: 0 })
             }
             Retained::Snapshots => {
@@ -98,6 +126,12 @@ impl Retained {
         let of_earlier = earlier.iter().flat_map(|share| [self.retention(share), self.still_held(share, now)]);
         let held = of_earlier.flatten().reduce(Retention::max);
         let numbers = match (held, new) {
+            // Older nodes do not know the key for the events.
+            _ if self == Retained::Events
+                && earlier.iter().chain([&&*after]).all(|share| share.text(key::AUDIT_KEEP).is_none()) =>
+            {
+                Vec::new()
+            }
             (Some(held), None) => vec![held.seconds, held.count],
             (Some(held), Some(new)) if new.is_shorter_than(held) => vec![held.seconds, held.count, now],
             (Some(_) | None, _) => Vec::new(),
@@ -118,7 +152,8 @@ impl Draft {
                 Some(id) => predecessor.clone().filter(|former| former.text(key::ID) == Some(id)),
                 None => self.former_self(&share),
             };
-            for (retained, predecessor) in [(Retained::Bins, predecessor.as_ref()), (Retained::Snapshots, with_same_id.as_ref())] {
+            for retained in [Retained::Bins, Retained::Snapshots, Retained::Events] {
+                let predecessor = if retained == Retained::Snapshots { with_same_id.as_ref() } else { predecessor.as_ref() };
                 let is_changed = before.as_ref().is_some_and(|before| retained.retention(before) != retained.retention(&share));
                 if is_changed || predecessor.is_some() {
                     retained.note_former(&before.iter().chain(predecessor).collect::<Vec<_>>(), &mut share, now);
@@ -148,13 +183,6 @@ impl Draft {
             }
         }
     }
-}
-
-/// The former age of a share's bins, and the time until which it counts.
-pub(super) fn former_age(share: &Record) -> Option<(Option<Duration>, SystemTime)> {
-    let Former { retention, until } = Retained::Bins.former(share)?;
-    let age = (retention.seconds < u64::MAX).then(|| Duration::from_secs(retention.seconds));
-    Some((age, UNIX_EPOCH.checked_add(Duration::from_secs(until?))?))
 }
 
 /// The number of a share's scheduled snapshots that stay at this time. None without a schedule.

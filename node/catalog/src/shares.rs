@@ -13,6 +13,7 @@ use smb::DIALECT_NAMES;
 use super::draft::Records;
 use super::key::{self, Key};
 use super::nesting::{folder_of, place};
+use super::retention::{AUDIT_KEEP_SINCE, DEFAULT_AUDIT_KEEP};
 use super::roles::ROLES;
 use super::{Capacity, Draft, Kind, Period, Record, Refusal, exports, quoted, values};
 
@@ -119,13 +120,18 @@ impl Draft {
         Record::all(&self.base, Kind::Share).filter(differs).filter_map(|share| share.parsed(key::ID)).collect()
     }
 
-    /// Switches `unix_files` on for each new share that does not name the key. A share that comes
-    /// with an id has been served before, and stays as it was.
-    pub fn default_to_unix_files(&mut self) {
+    /// Turns `unix_files` and `audit_keep` on for each new share that does not name them. A share
+    /// that comes with an id has been served before, and stays as it was.
+    pub fn add_keys_of_new_shares(&mut self, rule_level: u32) {
         let is_new = |share: &&Record| share.text(key::ID).is_none() && share.text(key::PATH).is_some();
-        let unset = self.written(Kind::Share).filter(is_new).filter(|share| share.text(key::UNIX_FILES).is_none());
-        for share in unset.cloned().collect::<Vec<_>>() {
-            self.put(share.with(key::UNIX_FILES, true));
+        for mut share in self.written(Kind::Share).filter(is_new).cloned().collect::<Vec<_>>() {
+            if share.text(key::UNIX_FILES).is_none() {
+                share = share.with(key::UNIX_FILES, true);
+            }
+            if share.text(key::AUDIT_KEEP).is_none() && rule_level >= AUDIT_KEEP_SINCE {
+                share = share.with(key::AUDIT_KEEP, DEFAULT_AUDIT_KEEP);
+            }
+            self.put(share);
         }
     }
 
@@ -288,7 +294,8 @@ pub(super) fn spec_in(share: &Record, catalog: &impl Records) -> Option<ShareSpe
     spec.nfs3 = share.flag(key::NFS3);
     spec.nfs_paths = share.list(key::NFS_PATH).to_vec();
     spec.smb = share.flag(key::SMB);
-    (spec.encrypt, spec.audit, spec.browseable) = (share.flag(key::ENCRYPT), share.flag(key::AUDIT), share.flag(key::BROWSEABLE));
+    (spec.encrypt, spec.logs_audit, spec.browseable) =
+        (share.flag(key::ENCRYPT), share.flag(key::AUDIT), share.flag(key::BROWSEABLE));
     share.text(key::COMMENT).unwrap_or_default().clone_into(&mut spec.comment);
     let flags = [key::FORCE_LEVEL2_OPLOCK, key::RESTRICT_EXCLUSIVE_OPENS, key::FORCE_SHARED_DELETE, key::STAGES_SHARE_EPOCH];
     let times =

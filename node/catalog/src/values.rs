@@ -258,7 +258,7 @@ fn age(text: &str) -> Option<String> {
 }
 
 /// Reads a time, also in days, weeks, months and years. None for `forever`.
-pub(super) fn age_of(text: &str) -> Option<Duration> {
+pub fn age_of(text: &str) -> Option<Duration> {
     let lower = text.to_ascii_lowercase();
     let mut units = [("d", 1), ("day", 1), ("days", 1), ("w", 7), ("week", 7), ("weeks", 7)].into_iter().chain([
         ("month", 31),

@@ -6,6 +6,7 @@
 
 mod address;
 mod apply;
+mod audit;
 mod breaks;
 mod bundle;
 mod catalog;

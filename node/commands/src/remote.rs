@@ -63,6 +63,11 @@ pub(crate) fn cluster(remote: &Remote) -> Result<Admin, Failure> {
     Ok(client(&[&remote.endpoints[..], &remote.fallbacks].concat()))
 }
 
+/// A node for calls that cannot go on through another.
+pub(crate) async fn answering_node(cluster: &Admin) -> Result<String, Failure> {
+    cluster.repeating(|endpoint| Box::pin(async move { Ok(endpoint.to_owned()) })).await.map_err(Failure::unanswered)
+}
+
 /// True if the client's first node answers at once, even with a refusal.
 fn first_node_answers(client: &Admin) -> bool {
     let quick = client.clone().within(UP_WITHIN);

@@ -3,6 +3,7 @@
 mod add;
 mod avahi;
 mod snapshot;
+mod space;
 mod usage;
 mod why;
 
@@ -17,7 +18,7 @@ use super::catalog::{RecordChange, RecordOne, RecordSet, records, remove, set};
 use super::remote::Remote;
 
 /// How long a node may take to read from a share's storage. The node's own limit is shorter.
-const STORAGE_WITHIN: Duration = Duration::from_secs(90);
+pub(crate) const STORAGE_WITHIN: Duration = Duration::from_secs(90);
 
 /// The subcommands of `tenure share`.
 #[derive(Debug, Subcommand)]
@@ -39,6 +40,8 @@ pub enum Share {
     /// Show how much of its quota each share and each home has used
     #[command(alias = "quota")]
     Usage(usage::ShareUsage),
+    /// Show who uses a share's space, by user and by top folder
+    Space(space::ShareSpace),
     /// Have clients write back their caches, and take a snapshot of a share
     Snapshot(RecordOne),
     /// List a share's snapshots
@@ -69,6 +72,7 @@ pub(crate) async fn run(verb: Share) -> Result<(), Failure> {
         Share::List(remote) => records::list(Kind::Share, &remote).await,
         Share::Show(asked) => records::show_keys(Kind::Share, &asked.share.name, &asked.share.remote, !asked.all).await,
         Share::Usage(asked) => usage::show(&asked).await,
+        Share::Space(asked) => space::show(&asked).await,
         Share::Snapshots(asked) => snapshot::list(&asked.name, &asked.remote).await,
         Share::DeleteSnapshot(asked) => snapshot::delete(&asked).await,
         Share::Snapshot(asked) => snapshot::take(&asked.name, &asked.remote).await,

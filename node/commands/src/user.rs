@@ -1,6 +1,7 @@
 //! `tenure user`: who may log on to SMB with a password, in the catalog or in a file of users.
 
 mod file;
+mod own_password;
 
 use std::io::{BufRead, IsTerminal, Read};
 use std::path::{Path, PathBuf};
@@ -24,6 +25,8 @@ use super::remote::{Remote, with_defaults_of};
 pub enum User {
     /// Add a user or change a user's password; prompts for the password, or reads it from standard input
     Add(OfUser<RecordAdd>),
+    /// Change a password as its user does; prompts for the present and the new one, or reads two lines
+    ChangePassword(RecordOne),
     /// Change keys of a user in the catalog, as in: tenure user set alice groups+=staff
     Set(OfUser<RecordSet>),
     /// Refuse a user's logons and NFS requests, and end the user's sessions
@@ -70,6 +73,7 @@ enum Place {
 /// `tenure user`.
 pub(crate) async fn run(verb: User) -> Result<(), Failure> {
     match verb {
+        User::ChangePassword(asked) => own_password::change(&asked).await,
         User::Add(one) => {
             let (name, how, mut settings) = (name_of(&one.asked.record.name), &one.asked.record.how, one.asked.settings);
             check_user_name(name).map_err(|why| Failure::Usage(format!("the name '{name}' {why}")))?;

@@ -5,6 +5,7 @@ use tenure_common::exit::Failure;
 
 use crate::address::Address;
 use crate::apply::Apply;
+use crate::audit::Audit;
 use crate::block_on;
 use crate::breaks::Break;
 use crate::bundle::Bundle;
@@ -96,9 +97,11 @@ pub enum Verb {
     /// List byte-range locks
     #[command(subcommand)]
     Lock(Lock),
-    /// List the open files, show who has one, or close it
+    /// List the open files, show who has one, close it, or restore a former version
     #[command(subcommand)]
     File(File),
+    /// Search who has changed or deleted which file
+    Audit(Audit),
     /// List SMB servers, or change the settings of all of them
     #[command(subcommand)]
     Server(Server),
@@ -164,6 +167,7 @@ pub fn run(verb: Verb) -> Result<(), Failure> {
         Verb::Break(verb) => block_on(crate::breaks::run(&verb)),
         Verb::Client(verb) => block_on(crate::client::run(&verb)),
         Verb::File(verb) => block_on(crate::file::run(&verb)),
+        Verb::Audit(asked) => block_on(crate::audit::run(&asked)),
         Verb::Lock(verb) => block_on(crate::lock::run(&verb)),
         Verb::Server(verb) => block_on(crate::server::run(verb)),
         Verb::Address(verb) => block_on(crate::address::run(verb)),

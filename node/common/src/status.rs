@@ -3,6 +3,7 @@
 //! The commands and the status page both ask the nodes through this module.
 
 pub mod addresses;
+pub mod audit;
 pub mod domain;
 pub mod drain;
 pub mod fences;
@@ -12,6 +13,7 @@ pub mod health;
 pub mod leases;
 pub mod nodes;
 pub mod overview;
+pub mod past;
 pub mod session_traffic;
 pub mod sessions;
 pub mod shares;

@@ -70,6 +70,7 @@ pub(super) struct CatalogNode {
     /// For each share by its id, a lock that is held while this node takes a snapshot of it.
     pub(super) snapshotting: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<()>>>>,
     pub(super) web_admin: super::web_admin::Listening,
+    pub(super) guesses: super::guesses::Guesses,
     member: domain::Member,
     /// For the domain, which calls back into the node.
     itself: Weak<CatalogNode>,
@@ -128,6 +129,7 @@ impl CatalogNode {
             rates,
             snapshotting,
             web_admin: super::web_admin::Listening::default(),
+            guesses: super::guesses::Guesses::default(),
             member: domain::Member::default(),
             itself: Weak::clone(itself),
         });

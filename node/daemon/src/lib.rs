@@ -13,6 +13,7 @@ mod enrolment;
 mod fencing;
 mod folder;
 mod forming;
+mod guesses;
 mod http;
 mod huge_pages;
 mod joining;

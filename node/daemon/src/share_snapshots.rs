@@ -76,7 +76,7 @@ impl CatalogNode {
     }
 
     /// The shares of the catalog and of the node's file.
-    async fn all_shares(&self) -> Result<Vec<Record>, Status> {
+    pub(super) async fn all_shares(&self) -> Result<Vec<Record>, Status> {
         let catalog = self.newest().await?;
         let of_file =
             if Record::single(&catalog, Kind::Cluster).flag(key::FILES_IMPORTED) { Vec::new() } else { self.file_shares() };

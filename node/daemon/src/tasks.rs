@@ -4,6 +4,8 @@
 mod clients;
 mod explain;
 mod help_desk;
+mod own_password;
+mod past;
 mod paths;
 mod spellings;
 
@@ -59,6 +61,10 @@ impl CatalogNode {
             Task::ListUsage(request) => self.own_usage(&request).await?.map(Done::Usage),
             Task::ListSnapshots(request) => self.list_own_snapshots(&request.share).await?.map(Done::Snapshots),
             Task::DeleteSnapshot(request) => self.delete_own_snapshot(&request).await?.map(Done::Deleted),
+            Task::SearchVersions(request) => self.search_own_versions(&request).await?.map(Done::Versions),
+            Task::Restore(request) => self.restore_here(&request).await?.map(Done::Restored),
+            Task::SearchAudit(request) => self.search_own_events(&request).await?.map(Done::Events),
+            Task::ReadSpaceUse(request) => self.own_space_use(&request).await?.map(Done::SpaceUse),
             // Only nodes of commit b4a1d849 send this task, so the next release can drop it.
             Task::ListOpens(request) => Some(Done::Opens(self.own_open_files(&self.search(request, "")).await?)),
             Task::Drain(request) => {

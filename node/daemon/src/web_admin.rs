@@ -4,12 +4,12 @@
 //! are plain forms without scripts, and call the services that the commands call.
 
 mod actions;
+mod audit;
 mod changes;
 mod clients;
 mod form;
 mod frame;
 mod gate;
-mod guesses;
 mod kept;
 mod key_help;
 mod listing;
@@ -23,7 +23,9 @@ mod own_password;
 mod page_words;
 mod record_form;
 mod records;
+mod restore;
 mod settings;
+mod space;
 mod storage;
 mod traffic;
 mod why;
@@ -64,7 +66,6 @@ pub(super) type Listening = watch::Sender<(Option<Record>, pb::DescribeWebAdminR
 struct Site {
     service: Service,
     surveyor: Surveyor,
-    guesses: guesses::Guesses,
     /// The ids of the last forms that this node has carried out.
     done_forms: Mutex<VecDeque<u64>>,
 }
@@ -89,8 +90,7 @@ enum NotListening {
 /// Listens while the catalog asks for it. Runs until the node stops.
 pub(super) async fn follow(fences: Arc<FenceNode>) {
     let (service, mut applied) = (Service(Arc::clone(&fences.catalog)), fences.catalog.applied.clone());
-    let site =
-        Arc::new(Site { service, surveyor: Surveyor(fences), guesses: guesses::Guesses::default(), done_forms: Mutex::default() });
+    let site = Arc::new(Site { service, surveyor: Surveyor(fences), done_forms: Mutex::default() });
     loop {
         let record = Record::find(&applied.borrow(), Kind::Web, "");
         let changed = async { applied.wait_for(|catalog| Record::find(catalog, Kind::Web, "") != record).await.is_ok() };

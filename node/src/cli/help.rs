@@ -10,7 +10,7 @@ const TASKS: [(&str, &[&str]); 7] = [
         &["share", "user", "group", "web", "address", "domain", "idmap", "export", "apply", "change", "import", "convert"],
     ),
     ("Watch the cluster", &["status", "doctor", "top", "watch", "bundle", "state"]),
-    ("Find out who has a file", &["session", "file", "lock", "lease", "break", "client"]),
+    ("Find out who has or has changed a file", &["session", "file", "audit", "lock", "lease", "break", "client"]),
     ("Maintain the nodes", &["node", "member", "leader", "server", "upgrade", "fence", "cert", "snapshot", "restore"]),
     ("Try it on this machine", &["demo", "chaos"]),
     ("About this program", &["version", "completions", "man"]),

@@ -101,6 +101,9 @@ fn looks(call: &str) -> bool {
             | "ExplainAccess"
             | "SearchOpenFiles"
             | "ReadTrafficHistory"
+            | "SearchVersions"
+            | "SearchAudit"
+            | "ReadSpaceUse"
     )
 }
 
@@ -130,7 +133,9 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.v1.PlanService" if looks(call) => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.PlanService" => call == "ChangeWithPlan" && role == Role::Admin,
         "tenure.v1.HelpDeskService" if looks(call) => matches!(role, Role::Admin | Role::Viewer | Role::Node(_)),
-        "tenure.v1.HelpDeskService" => call == "CreateShare" && role == Role::Admin,
+        // The present password gives the right to this change.
+        "tenure.v1.HelpDeskService" if call == "ChangeOwnPassword" => matches!(role, Role::Admin | Role::Viewer),
+        "tenure.v1.HelpDeskService" => matches!(call, "CreateShare" | "RestoreFile") && role == Role::Admin,
         // The status page of a node shows the whole cluster.
         "tenure.v1.FileServerService" | "tenure.v1.FenceService" | "tenure.v1.TrafficService" | "tenure.v1.ManagementService"
             if looks(call) =>

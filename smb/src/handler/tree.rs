@@ -44,11 +44,11 @@ pub(super) async fn connect(context: &mut Context, message: &[u8], out: &mut Vec
         let named = context.life.shares.named(name).map(|slot| (slot, None));
         let (slot, home) = named.or_else(|| home(context, &session, name)).ok_or(NtStatus::BAD_NETWORK_NAME)?;
         let connected = connect_to_disk(context, &session, &slot, home).await;
-        if slot.config().audit {
+        if slot.config().audits() {
             let result = connected.as_ref().err().copied().unwrap_or(NtStatus::SUCCESS);
             let folder = if let Ok((Target::Disk(share), _)) = &connected { share.home() } else { home.map(str::to_owned) };
             let audited = Audited { action: "connect", path: String::new(), to: None };
-            context.log_audited((&slot.config().name, folder.as_deref()), &audited, result);
+            context.log_audited(&slot.config(), folder.as_deref(), &audited, result);
         }
         connected?
     };

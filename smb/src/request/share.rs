@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use files::waits::Waits;
-use files::{Audited, ClientOfShare, Fault, Share};
+use files::{Audited, Author, ClientOfShare, Fault, Share, ShareSpec};
 
 use super::Context;
 use crate::wire::{Command, HeaderFlags, NtStatus};
@@ -61,7 +61,7 @@ impl Context {
             session.usage.traffic.count(client, took, waits);
         }
         let refused = fault == Some(Fault::Denied);
-        if refused && self.audited.is_empty() && share.config().audit {
+        if refused && self.audited.is_empty() && share.config().audits() {
             let open = self.compound.related.open.and_then(|open| self.session.as_ref()?.open(open));
             self.audited.push(Audited {
                 action: action(command),
@@ -71,7 +71,7 @@ impl Context {
         }
         for audited in std::mem::take(&mut self.audited) {
             if refused || audited.action != Audited::OPEN {
-                self.log_audited((&share.config().name, share.home().as_deref()), &audited, status);
+                self.log_audited(&share.config(), share.home().as_deref(), &audited, status);
             }
         }
     }
@@ -82,10 +82,10 @@ impl Context {
     }
 
     /// Writes one line of the audit log.
-    pub(crate) fn log_audited(&self, (share, home): (&str, Option<&str>), audited: &Audited, status: NtStatus) {
+    pub(crate) fn log_audited(&self, share: &ShareSpec, home: Option<&str>, audited: &Audited, status: NtStatus) {
         let user = self.session.as_ref().map_or("", |session| session.user_name());
         let result = if status == NtStatus::SUCCESS { "ok".into() } else { std::borrow::Cow::from(status.to_string()) };
-        audited.log(share, home, user, &self.connection.peer, &result);
+        self.life.shares.audit(share, audited, Author { user, address: &self.connection.peer, home }, &result);
     }
 }
 

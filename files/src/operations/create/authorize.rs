@@ -107,6 +107,9 @@ pub(super) fn permissions_of_new(share: &Share, wanted: &Wanted, creation: Creat
     if !share.may_add(token, folders, kind)? && !privileged(share, token, wanted) {
         return Err(Error::AccessDenied);
     }
+    if let Some(exact) = &wanted.permissions {
+        return Ok(NewFile::clone(exact));
+    }
     let asked = wanted.security.as_deref().and_then(Descriptor::asked);
     match wanted.posix {
         Some(posix) if wanted.has_posix_extensions() => share.new_smb_posix_file(creation, posix.mode, asked.as_ref()),

@@ -4,7 +4,7 @@ use identity::Token;
 use lease::{AppInstance, CreateGuid, DurableRequest, LeaseRequest, OplockLevel};
 use policy::{Descriptor, ShareSpec};
 use storage::Error::{AccessDenied, Exists, InvalidName, InvalidParameter, IsDirectory, NotDirectory};
-use storage::{Attributes, Kind, SmbPath, Stat};
+use storage::{Attributes, Kind, NewFile, SmbPath, Stat};
 
 use crate::base::{AccessMask, CreateDisposition, CreateOptions, Error, FullEa, Result, ShareAccess};
 
@@ -36,6 +36,8 @@ pub struct Wanted {
     pub extended: Vec<FullEa>,
     /// The security descriptor of a new file, in the self-relative form.
     pub security: Option<Vec<u8>>,
+    /// The exact permissions of a new file. Only the node sets this, for a restore.
+    pub permissions: Option<Box<NewFile>>,
     /// The client wants [`Created::maximal`](crate::Created::maximal) for a new file too.
     pub tells_maximal: bool,
     /// The lease that it wants.

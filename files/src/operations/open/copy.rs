@@ -77,14 +77,7 @@ impl Open {
             self.set_mode_of_entry(caller, mode | 0o600).await?;
         }
         let bytes = self.copy_data(caller, source).await?;
-        for name in source.details(caller, true, false).await?.streams.into_iter().filter_map(|stream| stream.name) {
-            let from = source.open_stream(caller, &name, AccessMask::READ_DATA, CreateDisposition::Open).await?;
-            let copied = match self.open_stream(caller, &name, AccessMask::WRITE_DATA, CreateDisposition::OverwriteIf).await {
-                Ok(to) => to.copy_stream(caller, &from).await.and(to.release(caller).await),
-                Err(error) => Err(error),
-            };
-            copied.and(from.release(caller).await)?;
-        }
+        self.copy_streams(caller, source).await?;
         if self.access.contains(AccessMask::WRITE_ATTRIBUTES) {
             let Stat { created, written, .. } = source.stat(caller).await?;
             self.set_attributes(caller, None, Times { created: Some(created), written: Some(written), ..Times::default() }, None)
@@ -94,6 +87,19 @@ impl Open {
             self.set_mode_of_entry(caller, mode).await?;
         }
         Ok(bytes)
+    }
+
+    /// Copies all named streams of a file or folder.
+    pub(crate) async fn copy_streams(&self, caller: &mut Caller<'_>, source: &Open) -> Result<()> {
+        for name in source.details(caller, true, false).await?.streams.into_iter().filter_map(|stream| stream.name) {
+            let from = source.open_stream(caller, &name, AccessMask::READ_DATA, CreateDisposition::Open).await?;
+            let copied = match self.open_stream(caller, &name, AccessMask::WRITE_DATA, CreateDisposition::OverwriteIf).await {
+                Ok(to) => to.copy_stream(caller, &from).await.and(to.release(caller).await),
+                Err(error) => Err(error),
+            };
+            copied.and(from.release(caller).await)?;
+        }
+        Ok(())
     }
 
     /// Copies a named stream and syncs it. No flush of the client's own open would reach it.
@@ -106,7 +112,7 @@ impl Open {
         }
     }
 
-    async fn copy_data(&self, caller: &mut Caller<'_>, source: &Open) -> Result<u64> {
+    pub(crate) async fn copy_data(&self, caller: &mut Caller<'_>, source: &Open) -> Result<u64> {
         self.check_copy_from(source)?;
         // Another client may have cached writes that make the source longer.
         source.ask(caller, &Operation::Read { range: None }).await?;

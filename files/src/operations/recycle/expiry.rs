@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use identity::Token;
 use lease::Rejection;
-use policy::{Recycling, is_of_bins};
+use policy::{Retention, is_of_bins};
 use storage::Error::{NotEmpty, NotFound, PathNotFound};
 use storage::{BinContents, Handle, Kind, Name, Object, SmbPath, Volume};
 
@@ -25,9 +25,7 @@ impl Share {
         for bin in caller.run(self, Cost::Long, move || possible_bins(&volume, &config.top)).await? {
             // Of several shares with this folder, the one that keeps files longest decides.
             let shares = caller.service.settings.with_top(self.volume.id(), &bin.names()[..bin.names().len() - 2]);
-            let ages: Option<Vec<Duration>> =
-                shares.iter().filter_map(|share| share.recycle.as_ref()).map(Recycling::present_age).collect();
-            if let Some(age) = ages.into_iter().flatten().max() {
+            if let Some(age) = Retention::longest(shares.iter().filter_map(|share| Some(share.recycle.as_ref()?.retention))) {
                 outcome = outcome.and(unless_in_use(self.empty_bin(caller, bin, age).await));
             }
         }
@@ -110,7 +108,7 @@ impl Share {
     async fn remove_expired(self: &Arc<Self>, caller: &mut Caller<'_>, path: SmbPath, age: Duration) -> Result<()> {
         let (volume, is_wanted) = (
             self.volume.clone(),
-            self.config().recycle.as_ref().is_some_and(|now| now.present_age().is_some_and(|now| now <= age)),
+            self.config().recycle.as_ref().is_some_and(|now| now.retention.present_age().is_some_and(|now| now <= age)),
         );
         // Another file may have the name by now.
         let open = move || match volume.open_exact(&path)? {

@@ -1,9 +1,10 @@
 //! Maps SIDs to Unix ids and back: through the catalog's accounts, through its id map, or else through the host's name service.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use identity::auth::{ServerNames, Users};
-use identity::domain::{Domain, Query, SidType, look_up};
+use identity::domain::{Domain, Named, Query, SidType, look_up};
 use identity::unix::{self, UnixId};
 use identity::{Accounts, Sid, Token};
 use policy::Mapped;
@@ -30,7 +31,7 @@ pub(crate) type OfHost = Vec<(Sid, UnixId)>;
 #[derive(Debug, Clone)]
 pub(crate) struct Ids {
     names: ServerNames,
-    pub(super) users: Users,
+    pub(crate) users: Users,
     domain: Option<Domain>,
 }
 
@@ -130,6 +131,21 @@ impl Ids {
     /// The SID of the account that has this id, or else the id's own.
     pub(crate) fn sid(&self, id: UnixId) -> Sid {
         self.sid_in_catalog(id).or_else(|| host::SIDS.get(&id).filter(|_| self.asks_host())).unwrap_or_else(|| id.sid())
+    }
+
+    /// The names of those SIDs that an account has, as `ann` or `EXAMPLE\ann`.
+    pub(crate) async fn names_of(&self, sids: Vec<Sid>) -> BTreeMap<Sid, String> {
+        if sids.is_empty() {
+            return BTreeMap::new();
+        }
+        let of_account = |sid: &Sid| UnixId::of(sid.as_bytes()).map_or_else(|| sid.clone(), |id| self.sid(id));
+        let queries: Vec<Query> = sids.iter().map(of_account).map(Query::Sid).collect();
+        let name_of = |named: Named| {
+            let is_local = named.domain.is_empty() || named.domain == self.names.netbios();
+            if is_local { named.name } else { format!("{}\\{}", named.domain, named.name) }
+        };
+        let found = look_up(self.accounts(), &queries, false).await;
+        sids.into_iter().zip(found).filter_map(|(sid, named)| Some((sid, name_of(named?)))).collect()
     }
 
     /// The SID of the account with a name such as `alice`, `alice@example.com` or `EXAMPLE\alice`.

@@ -14,8 +14,8 @@ use crate::base::{identity, sys};
 use crate::handle::Handle;
 use crate::mount::folder::open_directory;
 use crate::mount::hidden_folder;
-use crate::volume::Space;
 use crate::volume::charges::{CEPH_USED, number};
+use crate::volume::{Space, Volume};
 
 /// A limit on a folder and all below it, or on the files of one owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,6 +65,15 @@ fn of_project(folder: &OwnedFd, above: &OwnedFd) -> Result<Option<LimitedFolder>
     }
     let used_bytes = total_units.saturating_sub(available_units).saturating_mul(unit_bytes);
     Ok(Some(LimitedFolder { size_bytes: total_units.saturating_mul(unit_bytes), used_bytes, ..LimitedFolder::default() }))
+}
+
+/// True if a folder has a quota that the folder above it lacks.
+pub(crate) fn has_own_quota(volume: &Volume, folder: &OwnedFd) -> Result<bool> {
+    if !volume.has_folder_quotas()? {
+        return Ok(false);
+    }
+    let own = if volume.is_on_ceph()? { of_ceph(folder)? } else { of_project(folder, &open_directory(folder, "..")?)? };
+    Ok(own.is_some())
 }
 
 impl Handle {

@@ -5,6 +5,7 @@
 
 mod folders;
 
+use std::path::Path;
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
@@ -32,7 +33,8 @@ use crate::volume::metadata::records::Extra;
 pub const BIN_GROUP: [u8; 16] = [1, 2, 0, 0, 0, 0, 0, 9, 1, 0, 0, 0, 2, 0, 0, 0];
 /// The path of the bin in the volume.
 const MARK_XATTR: &str = "user.tenure.bin";
-/// The name that a file had before its client gave it a [temporary one](is_deletion_name).
+/// The name that a file had before its client gave it a [temporary one](is_deletion_name), or before
+/// it got a number in its bin.
 const FORMER_NAME_XATTR: &str = "user.tenure.former";
 /// A bin keeps this many files of one name under small numbers. Further ones get random numbers, so that a deletion takes few lookups.
 const COUNTED_MAX: u32 = 20;
@@ -41,14 +43,26 @@ const TRIES_MAX: u32 = 4;
 
 /// The name with a number before its extension, as in `report (2).docx`. The number 1 leaves it as it is.
 pub fn numbered(name: &Name, number: u32) -> Result<Name> {
-    if number == 1 {
-        return Ok(name.clone());
-    }
+    if number == 1 { Ok(name.clone()) } else { with_remark(name, &number.to_string()) }
+}
+
+/// The name with a short remark before its extension, as in `report (restored).docx`.
+pub fn with_remark(name: &Name, remark: &str) -> Result<Name> {
     let text = name.as_str();
     let (stem, extension) = text.split_at(text.rfind('.').filter(|dot| *dot > 0 && text.len() - dot <= 16).unwrap_or(text.len()));
-    let ending = format!(" ({number}){extension}");
+    let ending = format!(" ({remark}){extension}");
     let fitting = (0..=NAME_BYTES_MAX - ending.len()).rev().find_map(|end| stem.get(..end)).unwrap_or_default();
     Name::file(&[fitting, &ending].concat())
+}
+
+/// The name that the entry of a bin at this path of the host had before it got its number.
+pub(super) fn name_before_bin(path: &Path, name: &Name) -> Result<Name> {
+    let number = name.as_str().rsplit(" (").find_map(|rest| rest.split_once(')')?.0.parse().ok());
+    let Some(number) = number else { return Ok(name.clone()) };
+    let former = xattr::get_at(path, FORMER_NAME_XATTR)?.and_then(|bytes| Name::exact(&bytes).ok());
+    // The attribute may be left from an earlier deletion under another name.
+    let is_meant = |former: &Name| numbered(former, number).is_ok_and(|numbered| numbered == *name);
+    Ok(former.filter(is_meant).unwrap_or_else(|| name.clone()))
 }
 
 /// True for a name that a client gives a file which is deleted while one of its programs has it
@@ -132,6 +146,11 @@ impl Handle {
         }
     }
 
+    /// True if a client's deletion has sent the file to a bin.
+    pub fn is_marked_for_bin(&self) -> Result<bool> {
+        Ok(xattr::get(&self.file, MARK_XATTR)?.is_some())
+    }
+
     /// Notes the name under which the file is to appear in a bin.
     pub fn note_former_name(&self, name: &Name) -> Result<()> {
         xattr::set(&self.file, FORMER_NAME_XATTR, name.host_bytes())
@@ -153,6 +172,13 @@ impl Handle {
         for _ in 0..TRIES_MAX {
             let permissions = &how.folders[how.folders.len().saturating_sub(folders.len())..];
             let moved = bin.free_place(folders, permissions, &name).and_then(|to| {
+                if to.path.file_name() != Some(&name) {
+                    match self.note_former_name(&name) {
+                        // The file matters more than its name.
+                        Ok(()) | Err(Error::DiskFull) => {}
+                        Err(error) => return Err(error),
+                    }
+                }
                 let planned = Relocation { from: from.clone(), to, replaces: None, posix: false };
                 Ok((relocate(&self.volume, Named::File(self), &planned, permit)?, planned.to))
             });

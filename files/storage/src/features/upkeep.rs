@@ -3,10 +3,11 @@
 use std::ops::ControlFlow;
 use std::os::fd::AsFd;
 
-use crate::base::error::{Error, Result};
+use crate::base::error::{Error, Result, if_found};
 use crate::base::name::Name;
+use crate::base::sys::OFlags;
 use crate::base::{identity, sys};
-use crate::mount::folder::{self, open_directory, path_of};
+use crate::mount::folder::{self, open_directory, open_private, path_of};
 use crate::mount::hidden_folder;
 use crate::mount::open_entry::{OpenEntry, open_entry};
 use crate::volume::Volume;
@@ -14,6 +15,9 @@ use crate::volume::metadata::ids;
 
 /// A folder in the hidden one. It is there once every file with streams has its id stored.
 const MIGRATED: &str = "ids-stored";
+/// The folder in the hidden one that has the last scan of each share.
+const SCANS: &str = "scans";
+const SCAN_BYTES_MAX: u64 = 64 << 20;
 
 impl Volume {
     /// Stores the ids of files to which an older version has given streams, so that a backup links
@@ -45,6 +49,22 @@ impl Volume {
             self.id_of(&file, &facts)?;
         }
         Ok(())
+    }
+
+    /// Stores the result of a scan of the share with this id, for all nodes.
+    pub fn store_scan(&self, share: u64, bytes: &[u8]) -> Result<()> {
+        hidden_folder::replace(hidden_folder::directory(self.hidden(), SCANS)?, &share.to_string(), bytes, true)
+    }
+
+    /// The last such result.
+    pub fn stored_scan(&self, share: u64) -> Result<Option<Vec<u8>>> {
+        let read = || {
+            let file = open_private(open_directory(self.hidden(), SCANS)?, share.to_string(), OFlags::RDONLY | OFlags::NONBLOCK)?;
+            let mut bytes = Vec::new();
+            sys::read_up_to(&file, SCAN_BYTES_MAX, &mut bytes)?;
+            Ok(bytes)
+        };
+        if self.is_bare() { Ok(None) } else { if_found(read()) }
     }
 
     /// True if [`expire_cache`](Volume::expire_cache) still has something to free or to close.

@@ -10,7 +10,9 @@ use crate::base::attributes::Attributes;
 use crate::base::error::{Error, Result};
 use crate::base::formats::bundle::{BUNDLED_DESCRIPTOR_BYTES_MAX, Bundle};
 use crate::base::formats::record::Record;
-use crate::base::formats::unix_rights::{OWNER_EXECUTES, UnixChange, inherited_setgid, looks_unfinished, unfinished_mode};
+use crate::base::formats::unix_rights::{
+    OWNER_EXECUTES, UnixChange, UnixRights, inherited_setgid, looks_unfinished, unfinished_mode,
+};
 use crate::base::identity::{self, Inode};
 use crate::base::location::Location;
 use crate::base::name::{Case, Name};
@@ -55,6 +57,14 @@ pub struct NewEntry<'a> {
 }
 
 impl NewFile {
+    /// A file with the `permissions` that this volume gives for another.
+    pub fn like(volume: &Volume, kind: Kind, permissions: &[u8]) -> NewFile {
+        if !volume.is_unix() {
+            return NewFile::with_descriptor(kind, permissions.to_vec());
+        }
+        NewFile { mode: 0o700, rights: UnixChange::to(UnixRights::decode(permissions)), relies_on_rights: true }
+    }
+
     /// A file of the node's user with this security descriptor.
     pub fn with_descriptor(kind: Kind, descriptor: Vec<u8>) -> NewFile {
         let mode = if kind == Kind::File { 0o666 } else { 0o777 };

@@ -51,6 +51,15 @@ impl AsFd for Directory {
     }
 }
 
+impl Volume {
+    /// True if no client may see the entry with this name in a folder.
+    pub(crate) fn hides(&self, folder: impl AsFd, is_root: bool, name: &Name) -> bool {
+        (name.same(hidden_folder::HIDDEN) && (is_root || hidden_folder::is_kept_in(&folder)))
+            || self.mount().is_control_folder(&folder, name)
+            || is_root && self.holds_snapshots_in(name)
+    }
+}
+
 impl Directory {
     /// Takes over an open directory: the top of the share, or one below.
     pub(crate) fn new(fd: OwnedFd, top: bool, volume: &Volume) -> Result<Directory> {
@@ -322,9 +331,7 @@ impl Directory {
     /// Whether this is the name of a server's own directory, which no client can use here. At the top of the share it always is. In folders below, clients
     /// may use the name, unless the folder is the top of another share. The file system's own snapshot and control folders are hidden too.
     pub(crate) fn hides(&self, name: &Name) -> bool {
-        (name.same(hidden_folder::HIDDEN) && (self.top || hidden_folder::is_kept_in(&self.fd)))
-            || self.volume.mount().is_control_folder(self, name)
-            || self.top && self.volume.holds_snapshots_in(name)
+        self.volume.hides(&self.fd, self.top, name)
     }
 
     /// The names in it as clients see them, without `.` and `..`.

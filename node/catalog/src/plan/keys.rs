@@ -27,7 +27,7 @@ const EXPOSURES: [Exposure; 10] = [
     },
     Exposure { flag: key::INHERIT_PERMISSIONS, value: true, gain: "the masks no longer limit the modes of new files", loss: None },
     Exposure { flag: key::INHERIT_ACLS, value: true, gain: "the masks no longer limit a folder's default ACL", loss: None },
-    Exposure { flag: key::AUDIT, value: false, gain: "the audit log no longer shows what clients do", loss: None },
+    Exposure { flag: key::AUDIT, value: false, gain: "the nodes' logs no longer show what clients do", loss: None },
     Exposure {
         flag: key::ANONYMOUS,
         value: true,
@@ -261,6 +261,13 @@ impl ShareChange<'_> {
                 &format!("after a grace of {grace}, its recycle bins lose all files that are older than {age}"),
             );
         }
+        if Retained::Events.deletes_sooner(before, after) {
+            let age = Retained::Events.age(after).unwrap_or_default();
+            self.risk(
+                Effect::Deletion,
+                &format!("after a grace of {grace}, its audit log loses all events that are older than {age}"),
+            );
+        }
         if Retained::Snapshots.deletes_sooner(before, after) {
             let [keep, every] = [key::SNAPSHOT_KEEP, key::SNAPSHOT_EVERY].map(text);
             self.risk(
@@ -270,9 +277,11 @@ impl ShareChange<'_> {
                 ),
             );
         }
-        for (retained, consequence) in
-            [(Retained::Bins, "deleted files no longer go to a recycle bin"), (Retained::Snapshots, "it gets no more snapshots")]
-        {
+        for (retained, consequence) in [
+            (Retained::Bins, "deleted files no longer go to a recycle bin"),
+            (Retained::Snapshots, "it gets no more snapshots"),
+            (Retained::Events, "its audit log gets no more events"),
+        ] {
             if retained.retention(before).is_some() && retained.retention(after).is_none() {
                 self.risk(Effect::Deletion, consequence);
             }

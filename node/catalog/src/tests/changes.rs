@@ -121,7 +121,7 @@ fn a_new_name_for_a_folder_keeps_the_comparison_and_the_grace() {
         assert!(table.steps().iter().any(|step| step.starts_with('!') && step.contains(words)), "{words}: {:?}", table.steps());
     }
     let share = Record::find(table.state.catalog(), Kind::Share, "work").unwrap();
-    assert!(share_spec(&share, table.state.catalog()).unwrap().recycle.unwrap().former.is_some());
+    assert!(share_spec(&share, table.state.catalog()).unwrap().recycle.unwrap().retention.former.is_some());
 }
 
 #[test]
@@ -222,7 +222,7 @@ fn a_capital_m_is_no_unit() {
 
 #[test]
 fn a_shorter_retention_counts_only_after_a_day() {
-    let former_age = |table: &Table| share_spec(&table.data(), table.state.catalog()).unwrap().recycle.unwrap().former;
+    let former_age = |table: &Table| share_spec(&table.data(), table.state.catalog()).unwrap().recycle.unwrap().retention.former;
     let after = |seconds| UNIX_EPOCH + Duration::from_secs(seconds);
     let two_weeks = Some(Duration::from_secs(14 * DAY));
     let mut table = Table::after(&[OFFICE, &["share set data recycle=14d snapshot_every=1h snapshot_keep=48"]].concat());

@@ -37,7 +37,11 @@ impl Report for UsageReport {
             return "There is no share or home yet.".to_owned();
         }
         let is_uncounted = self.folders.iter().any(|folder| folder.used_bytes.is_none() && folder.problem.is_none());
-        let note = if is_uncounted { "\nOnly CephFS and disk quotas count the bytes of a folder." } else { "" };
+        let note = if is_uncounted {
+            "\nNo scan has counted the folders with a dash yet: tenure share space NAME starts one."
+        } else {
+            ""
+        };
         table(&["FOLDER", "USED#", "QUOTA#", "OF QUOTA#", "FREE#", ""], self.folders.iter().map(Usage::row)) + note
     }
 }

@@ -7,7 +7,7 @@ use rpc::proto::v1 as pb;
 use serde::Serialize;
 use tenure_catalog::quoted;
 
-use super::or_dash;
+use super::{or_dash, past};
 use crate::output::{Report, clock, count, size, some_of};
 
 /// The rights of an access mask that concern a file's data (MS-SMB2 2.2.13.1.1).
@@ -62,10 +62,15 @@ pub struct Usage {
     quota_bytes: Option<u64>,
     free_bytes: Option<u64>,
     pub problem: Option<String>,
+    /// The time of the scan that has counted the used bytes, where the storage does not.
+    pub scanned: Option<String>,
 }
 
 impl Usage {
-    pub fn of(share: &str, pb::FolderUsage { home, used_bytes, quota_bytes, free_bytes, problem }: pb::FolderUsage) -> Usage {
+    pub fn of(
+        share: &str,
+        pb::FolderUsage { home, used_bytes, quota_bytes, free_bytes, problem, scanned }: pb::FolderUsage,
+    ) -> Usage {
         let [home, problem] = [home, problem].map(|text| Some(text).filter(|text| !text.is_empty()));
         Usage {
             share: share.to_owned(),
@@ -74,16 +79,20 @@ impl Usage {
             quota_bytes,
             free_bytes: problem.is_none().then_some(free_bytes),
             problem,
+            scanned: scanned.map(|seconds| past::utc(seconds.cast_signed())),
         }
     }
 
-    /// Folder, used bytes, quota, used percentage of the quota, free bytes and problem.
+    /// Folder, used bytes, quota, used percentage of the quota, free bytes and a remark.
     pub fn row(&self) -> Vec<String> {
         let folder = self.home.as_ref().map_or_else(|| self.share.clone(), |home| format!("{}/{home}", self.share));
         let percent =
             self.used_bytes.zip(self.quota_bytes).and_then(|(used, quota)| (u128::from(used) * 100).checked_div(quota.into()));
-        let (full, problem) = (or_dash(percent.map(|percent| format!("{percent} %"))), self.problem.clone().unwrap_or_default());
-        vec![folder, size(self.used_bytes), size(self.quota_bytes), full, size(self.free_bytes), problem]
+        let full = or_dash(percent.map(|percent| format!("{percent} %")));
+        let unenforced = if self.quota_bytes.is_some() { "; the storage does not enforce the size" } else { "" };
+        let remark =
+            self.problem.clone().or(self.scanned.as_ref().map(|time| format!("scan of {}{unenforced}", past::for_people(time))));
+        vec![folder, size(self.used_bytes), size(self.quota_bytes), full, size(self.free_bytes), remark.unwrap_or_default()]
     }
 }
 

@@ -12,7 +12,9 @@ use raft::Consistency;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use tenure_catalog::history::Author;
-use tenure_catalog::{Draft, HELP_DESK_SINCE, Kind, OWN_DOMAIN, Record, Refusal, differences, document, key, quoted};
+use tenure_catalog::{
+    AUDIT_KEEP_SINCE, Draft, HELP_DESK_SINCE, Kind, OWN_DOMAIN, Record, Refusal, differences, document, key, quoted,
+};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::Status;
 
@@ -157,6 +159,9 @@ impl CatalogNode {
             }
             if draft.changed().any(|(_, record)| record.is_some_and(|record| record.text(key::HELP_DESK).is_some())) {
                 self.require_level(HELP_DESK_SINCE).await?;
+            }
+            if draft.changed().any(|(_, record)| record.is_some_and(|record| record.text(key::AUDIT_KEEP).is_some())) {
+                self.require_level(AUDIT_KEEP_SINCE).await?;
             }
             let Some(change) = aside(move || draft.into_change(id).map(lease::CatalogChange::into_orders)).await? else {
                 return Ok((catalog, Some(drafted)));
@@ -334,11 +339,11 @@ impl CatalogNode {
             Edit::Asked(Change::ImportFiles(_)) => Ok(()),
             Edit::Undo(number) => draft.undo(*number),
         }?;
+        draft.add_keys_of_new_shares(self.coordinator.progress().borrow().rule_level);
         draft.delay_deletions(identity::domain::now());
         if !draft.files_imported() {
             draft.changed().filter_map(|(_, after)| after).try_for_each(|record| self.check_against_files(record))?;
         }
-        draft.default_to_unix_files();
         draft.check(&self.file_shares())
     }
 

@@ -1,5 +1,6 @@
 //! The gRPC service of `help_desk.proto`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use raft::MemberStatus;
@@ -55,5 +56,27 @@ impl HelpDeskService for Service {
         request: Request<pb::ReadTrafficHistoryRequest>,
     ) -> Answer<pb::ReadTrafficHistoryResponse> {
         Ok(Response::new(self.0.traffic_history(request.into_inner().share.trim())))
+    }
+
+    async fn search_versions(&self, request: Request<pb::SearchVersionsRequest>) -> Answer<pb::SearchVersionsResponse> {
+        Box::pin(self.0.search_versions(request.into_inner())).await.map(Response::new)
+    }
+
+    async fn restore_file(&self, request: Request<pb::RestoreFileRequest>) -> Answer<pb::RestoreFileResponse> {
+        self.0.restore_file(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn search_audit(&self, request: Request<pb::SearchAuditRequest>) -> Answer<pb::SearchAuditResponse> {
+        Box::pin(self.0.search_audit(request.into_inner())).await.map(Response::new)
+    }
+
+    async fn read_space_use(&self, request: Request<pb::ReadSpaceUseRequest>) -> Answer<pb::ReadSpaceUseResponse> {
+        Box::pin(self.0.read_space_use(request.into_inner())).await.map(Response::new)
+    }
+
+    async fn change_own_password(&self, request: Request<pb::ChangeOwnPasswordRequest>) -> Answer<pb::ChangeOwnPasswordResponse> {
+        let (node, peer) = (Arc::clone(&self.0), rpc::caller().address.unwrap_or(self.0.config.listen));
+        // The change goes on if the caller leaves, so that the audit log gets it.
+        rpc::for_caller(async move { node.change_own_password(peer, request.get_ref()).await }).await.map(Response::new)
     }
 }

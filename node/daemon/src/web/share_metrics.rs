@@ -22,12 +22,13 @@ struct Share {
     schedule_fails: bool,
     space: ShareSpace,
     connections: u64,
+    fullest_quota_percent: u64,
     totals: TrafficTotals,
 }
 
 type Value = fn(&Share) -> u64;
 
-const GAUGES: [(&str, &str, Value); 6] = [
+const GAUGES: [(&str, &str, Value); 7] = [
     ("share_hang_seconds", "How long a call of this node to the share's file system has hung; 0 during the first 10", |share| {
         share.hangs_for.as_secs()
     }),
@@ -39,6 +40,11 @@ const GAUGES: [(&str, &str, Value); 6] = [
         share.space.size_bytes
     }),
     ("share_free_bytes", "Space that clients can still use in the share", |share| share.space.free_bytes),
+    (
+        "share_fullest_quota_percent",
+        "The use of the fullest quota inside the share, such as a home's; 0 on all nodes but one",
+        |share| share.fullest_quota_percent,
+    ),
     ("share_connections", "Tree connects of clients to the share on this node", |share| share.connections),
 ];
 const COUNTERS: [(&str, &str, Value); 3] = [
@@ -56,6 +62,7 @@ impl ShareMetrics {
             schedule_fails: slot.config().schedule_problem.is_some(),
             space: slot.space().unwrap_or_default(),
             connections: connections.get(&slot.config().share.get()).copied().unwrap_or_default(),
+            fullest_quota_percent: slot.fullest_quota_percent(),
             totals: slot.traffic().totals(),
         });
         ShareMetrics(shares.collect())

@@ -96,6 +96,8 @@ async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
             service.delete_share_snapshot(Request::new(request)).await?;
             success(&format!("Deleted the snapshot {}.", quoted(form.get("snapshot"))), &[])
         }
+        Action::Restore => Box::pin(super::restore::carry_out(visit, form)).await?,
+        Action::Scan => Box::pin(super::space::start_scan(visit, form)).await?,
         Action::Close => {
             let request = pb::CloseOpenRequest { open: form.get("open").parse().map_err(|_| malformed("open"))?, reason };
             success(&format!("Closed {}.", quoted(&service.close_open(Request::new(request)).await?.into_inner().file)), &[])

@@ -23,6 +23,8 @@ pub(super) enum Action {
     Undo,
     TakeSnapshot,
     DeleteSnapshot,
+    Restore,
+    Scan,
     Close,
     EndSessions,
     Drain,
@@ -36,7 +38,7 @@ impl Action {
     pub(super) fn needs(self) -> PageRole {
         if self == Action::LogOff {
             PageRole::Viewer
-        } else if matches!(self, Action::Close | Action::ResetPassword) {
+        } else if matches!(self, Action::Close | Action::ResetPassword | Action::Restore | Action::Scan) {
             PageRole::HelpDesk
         } else {
             PageRole::Administrator

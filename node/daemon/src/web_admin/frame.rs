@@ -10,7 +10,7 @@ use super::logons::Logon;
 use super::page_words::in_page_words;
 use crate::web::page;
 
-const TABS: [(&str, &str); 11] = [
+const TABS: [(&str, &str); 14] = [
     ("/", "Overview"),
     ("/shares", "Shares"),
     ("/users", "Users"),
@@ -18,6 +18,9 @@ const TABS: [(&str, &str); 11] = [
     ("/sessions", "Sessions"),
     ("/files", "Open files"),
     ("/why", "Check access"),
+    ("/restore", "Restore"),
+    ("/audit", "Audit"),
+    ("/space", "Space"),
     ("/traffic", "Traffic"),
     ("/changes", "Changes"),
     ("/roles", "Roles"),
@@ -157,6 +160,11 @@ impl Visit<'_> {
         let kept = self.query.iter().filter(|(name, _)| changed.iter().all(|(other, _)| other != name));
         let query: Vec<_> = kept.chain(changed.iter().copied()).filter(|(_, value)| !value.is_empty()).collect();
         url(self.path, &query)
+    }
+
+    /// A field of a search form, with the value from the page's query.
+    pub(super) fn query_field(&self, name: &str, label: &str, help: &str) -> Markup {
+        html! { label { span { (label) } input name=(name) value=(self.query.get(name)); small { (help) } } }
     }
 
     /// The refused form, if it has this action.

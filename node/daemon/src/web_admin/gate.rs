@@ -8,8 +8,8 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::header::{
-    CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST, ORIGIN, REFERRER_POLICY, REFRESH, SET_COOKIE,
-    X_CONTENT_TYPE_OPTIONS,
+    CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST, ORIGIN, REFERRER_POLICY, REFRESH,
+    SET_COOKIE, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::middleware::{Next, from_fn_with_state};
@@ -27,7 +27,9 @@ use tonic::{Code, Status};
 use super::form::{Action, Fields, url};
 use super::frame::{Page, Visit, document, failure, logon_page};
 use super::kept::{self, Kept};
-use super::{Site, actions, changes, clients, members, nodes, outage, overview, own_password, records, traffic, why};
+use super::{
+    Site, actions, audit, changes, clients, members, nodes, outage, overview, own_password, records, restore, space, traffic, why,
+};
 use crate::http::SENT_WITHIN;
 
 /// The pages run no script, load nothing from elsewhere, and show in no other site's frame.
@@ -73,6 +75,10 @@ pub(super) fn routes(site: Arc<Site>, peer: SocketAddr) -> Router {
         .route("/sessions", behind_logon(|visit| boxed(clients::sessions(visit))))
         .route("/files", behind_logon(|visit| boxed(clients::open_files(visit).map(Ok))))
         .route("/why", behind_logon(|visit| boxed(why::page(visit).map(Ok))))
+        .route("/restore", behind_logon(|visit| boxed(restore::page(visit).map(Ok))))
+        .route("/audit", behind_logon(|visit| boxed(audit::page(visit).map(Ok))))
+        .route("/audit.csv", get(export_audit))
+        .route("/space", behind_logon(|visit| boxed(space::page(visit))))
         .route("/traffic", behind_logon(|visit| boxed(traffic::page(visit))))
         .route("/changes", behind_logon(|visit| boxed(changes::page(visit))))
         .route("/roles", behind_logon(|visit| boxed(members::roles_page(visit))))
@@ -279,6 +285,20 @@ async fn ask_to_log_on_again(request: Request, next: &str) -> Response {
     let message = failure(&format!("Your logon has ended, so nothing was changed. {why}"));
     let typed = form_urlencoded::Serializer::new(String::new()).extend_pairs(typed).finish();
     shown(StatusCode::FORBIDDEN, logon_page(&message, "", next, &typed))
+}
+
+/// Sends the events of a search as a file. A viewer may read those too.
+async fn export_audit(State(Connection { site, .. }): State<Connection>, uri: Uri, headers: HeaderMap) -> Response {
+    let export = async {
+        let query = uri.query().unwrap_or_default();
+        if site.logon_of(&cookie_in(&headers).unwrap_or_default()).await?.is_none() {
+            return Ok(Redirect::to(&url("/logon", &[("next", &format!("/audit?{query}"))])).into_response());
+        }
+        let csv = Box::pin(audit::export(site.node(), &Fields::parse(query.as_bytes()))).await?;
+        let headers = [(CONTENT_TYPE, "text/csv; charset=utf-8"), (CONTENT_DISPOSITION, "attachment; filename=\"audit.csv\"")];
+        Ok((headers, csv).into_response())
+    };
+    export.await.unwrap_or_else(|status| refusal(&status))
 }
 
 async fn ask_for_logon(uri: Uri) -> Response {

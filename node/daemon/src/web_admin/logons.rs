@@ -91,7 +91,7 @@ impl Site {
     /// Checks a password, and returns a new logon.
     pub(super) async fn log_on(&self, peer: SocketAddr, name: &str, password: &str) -> Result<Logon, Status> {
         let accounts = self.accounts().await?;
-        let guess = self.guesses.begin(peer)?;
+        let guess = self.node().guesses.begin(peer)?;
         let staff = staff_of(&self.node().applied());
         let checked = Box::pin(Administrator::log_on(accounts, peer.ip(), name.trim(), password, &staff)).await;
         let user = checked.map_err(|why| {

@@ -23,6 +23,11 @@ pub(super) async fn sections(visit: &Visit<'_>, share: &str) -> Markup {
     html! {
         h2 { "Usage" }
         (usage)
+        p.links {
+            (link(&url("/space", &[("share", share)]), "Who uses the space?"))
+            (link(&url("/audit", &[("path", share)]), "Who has changed what?"))
+            (link(&url("/restore", &[("path", share)]), "Restore a file"))
+        }
         h2 { "Snapshots" }
         (visit.button("Take a snapshot", Action::TakeSnapshot, &[("share", share)]))
         (snapshots)
@@ -45,7 +50,7 @@ async fn usage(visit: &Visit<'_>, share: &str) -> Result<Markup, Status> {
     let last_home = folders.last().map(|last| last.home.clone()).unwrap_or_default();
     let rows = folders.into_iter().map(|folder| cells(&Usage::of(share, folder).row()));
     Ok(html! {
-        (table(&["folder~", "used#", "quota#", "of quota#", "free#", ""], rows, "There is no home yet."))
+        (table(&["folder~", "used#", "quota#", "of quota#", "free#", "remark~"], rows, "There is no home yet."))
         @if more { p.pages { (link(&url("/shares", &[("name", share), ("after", &last_home)]), "The next homes")) } }
     })
 }

@@ -68,6 +68,16 @@ impl Admin {
         search_open_files(SearchOpenFilesRequest) -> SearchOpenFilesResponse;
         /// One node's traffic of the last hour.
         read_traffic_history(ReadTrafficHistoryRequest) -> ReadTrafficHistoryResponse;
+        /// One page of the versions in a share's recycle bins and snapshots.
+        search_versions(SearchVersionsRequest) -> SearchVersionsResponse;
+        /// Copies such a version back.
+        restore_file(RestoreFileRequest) -> RestoreFileResponse;
+        /// One page of the clients' changes.
+        search_audit(SearchAuditRequest) -> SearchAuditResponse;
+        /// A share's use by user and by top folder.
+        read_space_use(ReadSpaceUseRequest) -> ReadSpaceUseResponse;
+        /// Changes the password of a user who knows the present one.
+        change_own_password(ChangeOwnPasswordRequest) -> ChangeOwnPasswordResponse;
     }
 
     calls! { FileServerServiceClient:

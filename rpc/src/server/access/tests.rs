@@ -77,10 +77,15 @@ const TABLE: &str = "
     tenure.v1.ManagementService/ListShareUsage             node admin viewer
     tenure.v1.ManagementService/SetWebAdmin                admin
     tenure.v1.ManagementService/SummarizeShares            node admin viewer
+    tenure.v1.HelpDeskService/ChangeOwnPassword            admin viewer
     tenure.v1.HelpDeskService/CreateShare                  admin
     tenure.v1.HelpDeskService/ExplainAccess                node admin viewer
+    tenure.v1.HelpDeskService/ReadSpaceUse                 node admin viewer
     tenure.v1.HelpDeskService/ReadTrafficHistory           node admin viewer
+    tenure.v1.HelpDeskService/RestoreFile                  admin
+    tenure.v1.HelpDeskService/SearchAudit                  node admin viewer
     tenure.v1.HelpDeskService/SearchOpenFiles              node admin viewer
+    tenure.v1.HelpDeskService/SearchVersions               node admin viewer
     tenure.v1.NodeTaskService/RunTask                      node
     tenure.v1.MemberService/*                              node
     tenure.v1.MembershipService/SetMemberAddress           admin

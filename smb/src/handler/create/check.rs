@@ -54,6 +54,7 @@ pub(super) fn check(context: &Context, request: &CreateRequest<'_>) -> Result<Wa
         AppInstance { id, version: version.map(|version| AppInstanceVersion { high: version.high, low: version.low }) }
     });
     let wanted = Wanted {
+        permissions: None,
         posix: None,
         path,
         desired,

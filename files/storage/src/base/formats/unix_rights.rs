@@ -57,6 +57,13 @@ pub(crate) struct StoredAcl {
 }
 
 impl UnixChange {
+    /// The change that gives a file exactly these permissions.
+    pub fn to(rights: UnixRights) -> UnixChange {
+        let UnixRights { uid, gid, mode, access, default, descriptor, .. } = rights;
+        let acls = Some((if access.0.is_empty() { Acl::of_mode(mode) } else { access }, default));
+        UnixChange { uid: Some(uid), gid: Some(gid), mode: Some(mode & 0o7777), is_exact: true, acls, descriptor }
+    }
+
     /// The mode, unless the ACLs set it.
     pub(crate) fn mode_to_set(&self) -> Option<u32> {
         if self.is_exact || self.acls.is_none() { self.mode } else { None }

@@ -40,7 +40,8 @@ impl Handle {
         self.quotas_of([Owner::User(uid), Owner::Group(gid)])
     }
 
-    pub(super) fn user_quota(&self, uid: u32) -> Result<Option<Quota>> {
+    /// The disk quota of a user on this file's file system.
+    pub fn user_quota(&self, uid: u32) -> Result<Option<Quota>> {
         Ok(self.quotas_of([Owner::User(uid)])?.pop())
     }
 

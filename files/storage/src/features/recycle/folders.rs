@@ -8,7 +8,6 @@ use lease::FileId;
 use super::MARK_XATTR;
 use crate::base::attributes::Attributes;
 use crate::base::error::{Error, Result};
-use crate::base::formats::acl::Acl;
 use crate::base::formats::unix_rights::{UnixChange, UnixRights};
 use crate::base::path::SmbPath;
 use crate::base::stat::Kind;
@@ -24,20 +23,10 @@ fn is_copy(folder: impl AsFd, bin: FileId) -> Result<bool> {
     Ok(xattr::get(folder, MARK_XATTR)?.is_some_and(|mark| mark == bin.to_bytes()))
 }
 
-fn change_to(rights: UnixRights) -> UnixChange {
-    let UnixRights { uid, gid, mode, access, default, descriptor, .. } = rights;
-    let acls = Some((if access.0.is_empty() { Acl::of_mode(mode) } else { access }, default));
-    UnixChange { uid: Some(uid), gid: Some(gid), mode: Some(mode & 0o7777), is_exact: true, acls, descriptor }
-}
-
 impl Handle {
     /// Makes a copy in this bin. `original` has the permissions.
     pub(super) fn copy_folder(&self, parent: &Directory, path: &SmbPath, original: &[u8]) -> Result<()> {
-        let new = if self.volume.is_unix() {
-            NewFile { mode: 0o700, rights: change_to(UnixRights::decode(original)), relies_on_rights: true }
-        } else {
-            NewFile::with_descriptor(Kind::Directory, original.to_vec())
-        };
+        let new = NewFile::like(&self.volume, Kind::Directory, original);
         self.volume.create_whole_folder(path, (Attributes::default(), &new), &|folder| folder == parent.id)?;
         xattr::set(parent.enter(path.file_name().ok_or(Error::PathNotFound)?)?.0, MARK_XATTR, &self.id.to_bytes())
     }
@@ -54,7 +43,7 @@ impl Handle {
         let rights = UnixRights::decode(original);
         // A cancelled ACL is copied as that, because it still counts on a share with `lists_only`.
         let has_valid_acl = !rights.is_cancelled && !rights.descriptor.is_empty();
-        handle.change_unix_rights(|_| Ok(change_to(rights)))?;
+        handle.change_unix_rights(|_| Ok(UnixChange::to(rights)))?;
         if has_valid_acl { Ok(()) } else { handle.cancel_descriptor() }
     }
 

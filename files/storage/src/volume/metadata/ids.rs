@@ -47,7 +47,7 @@ struct Stored {
 
 /// The value of [`ID_XATTR`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct IdAttribute {
+pub(crate) struct IdAttribute {
     stored: Stored,
     pub(crate) bundle: Option<Bundle>,
 }
@@ -55,6 +55,11 @@ pub(super) struct IdAttribute {
 impl IdAttribute {
     pub(crate) fn read(file: impl AsFd) -> Result<Option<IdAttribute>> {
         IdAttribute::read_with(|value| fgetxattr(file, ID_XATTR, value))
+    }
+
+    /// Like [`read`](IdAttribute::read), for a file that is not open.
+    pub(crate) fn at(path: &Path) -> Result<Option<IdAttribute>> {
+        IdAttribute::read_with(|value| lgetxattr(path, ID_XATTR, value))
     }
 
     fn read_with(get: impl FnOnce(&mut [u8]) -> rustix::io::Result<usize>) -> Result<Option<IdAttribute>> {

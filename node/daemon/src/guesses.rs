@@ -1,4 +1,4 @@
-//! Limits the wrong passwords that one machine can try in the pages.
+//! Limits the wrong passwords that one machine can try in the pages, and in changes of a password.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -16,23 +16,23 @@ const GUESSERS_MAX: usize = 10_000;
 
 /// Each machine's recent attempts that have not succeeded, with the time of the first.
 #[derive(Debug, Default)]
-pub(super) struct Guesses(Mutex<BTreeMap<IpAddr, (Instant, u32)>>);
+pub(crate) struct Guesses(Mutex<BTreeMap<IpAddr, (Instant, u32)>>);
 
 /// One attempt. It counts as wrong unless it proves to be right.
-pub(super) struct Guess<'a> {
+pub(crate) struct Guess<'a> {
     all: &'a Guesses,
     host: IpAddr,
 }
 
 impl Guess<'_> {
-    pub(super) fn was_right(self) {
+    pub(crate) fn was_right(self) {
         self.all.note_success(self.host);
     }
 }
 
 impl Guesses {
     /// Fails if the machine has to wait.
-    pub(super) fn begin(&self, peer: SocketAddr) -> Result<Guess<'_>, Status> {
+    pub(crate) fn begin(&self, peer: SocketAddr) -> Result<Guess<'_>, Status> {
         let host = files::budget::host(peer.ip());
         if !self.admit(host, Instant::now()) {
             return Err(Status::resource_exhausted("Too many logons have failed. Try again in a minute."));

@@ -1,0 +1,166 @@
+"""The help desk gets a file back, finds who has deleted it, and sees who uses the space."""
+
+import csv
+import gzip
+import io
+import os
+import time
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from harness.browser import browsing
+from harness.cluster import AS_ROOT, AS_USER, EXPORTED, NODE_UID, UIDS, Cluster, put
+from harness.host import each, equal, has, run, until
+from harness.raw import outcome
+from harness.raw_nfs import Nfs
+from harness.raw_smb import MAY_SET_LIST, Smb, unix_user
+from harness.runner import Checks
+
+FULL = 0x1F01FF
+SNAPSHOT = "2024.01.31-12.00.00"
+
+
+def tasks(permissions: str) -> None:
+    def versions(*search: str) -> list[Any]:
+        return list(cluster.json("file", "versions", *search, on=2)["versions"])
+
+    def events(*search: str, on: int = 3) -> list[tuple[str, str, str]]:
+        return [(event["user"], event["action"], event["path"]) for event in cluster.json("audit", *search, on=on)["events"]]
+
+    def delete(client: Smb, path: str) -> None:
+        equal(client.change_name(path), "OK")
+
+    def only_for(path: str, *users: str) -> None:
+        with alice.opened(path, MAY_SET_LIST) as file:
+            alice.set_list(file, *[(unix_user(UIDS[user]), FULL) for user in users])
+
+    def a_file_comes_back_from_a_bin() -> None:
+        alice.make_folder("plans")
+        for text in (b"first", b"second"):
+            alice.put("plans/budget.txt", text)
+            alice.put("plans/budget.txt:note", text.upper())
+            only_for("plans/budget.txt", "alice")
+            delete(alice, "plans/budget.txt")
+        delete(alice, "plans")
+        found = sorted(versions("data", "--find", "BUDG"), key=lambda version: version["bytes"])
+        equal([(one["path"], one["bytes"], one["bin"], one["present"]) for one in found], [("data/plans/budget.txt", size, "alice", "gone") for size in (5, 6)])
+        has(cluster.do("file", "restore", r"\\nas\data\plans\budget.txt", "--version", found[1]["id"], on=3), "as 'data/plans/budget.txt'")
+        equal((alice.get("plans/budget.txt"), alice.get("plans/budget.txt:note")), (b"second", b"SECOND"))
+        equal(outcome(bob.get, "plans/budget.txt"), "ACCESS_DENIED")
+
+        first = ("file", "restore", "data/plans/budget.txt", "--version", found[0]["id"])
+        has(cluster.do(*first), "budget (restored).txt")
+        with alice.opened("plans/budget.txt"):
+            cluster.fails("a client has the present file open", *first, "--replace", on=2)
+        cluster.do(*first, "--replace", on=2)
+        equal((alice.get("plans/budget.txt"), sorted(os.listdir(top / "plans"))), (b"first", ["budget (restored).txt", "budget.txt"]))
+        assert ("replaced-by-restore", 6) in [(one["bin"], one["bytes"]) for one in versions("data/plans/budget.txt")]
+        until("the restores are audited", lambda: len(events("data/plans", "--action", "restore")) == 3)
+
+    def a_folder_comes_back_from_a_snapshot() -> None:
+        for folder in ("docs", "docs/deep", "docs/empty"):
+            alice.make_folder(folder)
+        for name in ("docs/a.txt", "docs/deep/b.txt", "docs/deep:note", "docs/pay.txt"):
+            alice.put(name, name.encode())
+        (top / "docs/link").symlink_to("a.txt")
+        only_for("docs/pay.txt", "alice", "bob")
+        run("cp", "-a", top, snapshots / SNAPSHOT)
+        alice.put("docs/a.txt", b"spoilt, and longer")
+        only_for("docs/pay.txt", "alice")
+
+        cluster.fails("data/docs/pay.txt: its old permissions give rights", "file", "restore", "data/docs")
+        copy = "docs (restored)"
+        equal(sorted(os.listdir(top / copy)), ["a.txt", "deep", "empty", "link"])
+        equal([alice.get(f"{copy}/{name}") for name in ("a.txt", "deep/b.txt", "deep:note")], [b"docs/a.txt", b"docs/deep/b.txt", b"docs/deep:note"])
+        equal((top / copy / "a.txt").stat().st_mtime_ns, (snapshots / SNAPSHOT / "docs/a.txt").stat().st_mtime_ns)
+        cluster.do("file", "restore", "data/docs", "--replace", "--old-rights")
+        equal((alice.get("docs/a.txt"), bob.get("docs/pay.txt")), (b"docs/a.txt", b"docs/pay.txt"))
+
+    def a_long_search_misses_nothing() -> None:
+        for number in range(1200):
+            put(snapshots / "2023.01.01-00.00.00" / f"many/{number % 3}/scan-{number}")
+        equal(len({version["path"] for version in versions("data/many", "--find", "scan")}), 1200)
+
+    def the_space_has_its_users() -> None:
+        homes = put(cluster.root / "homes", None)
+        cluster.do("share", "add", "homes", "--path", homes / "%U", "make_folders=true", "size=1M", f"permissions={permissions}")
+        home = Smb("bob", "homes", cluster.host(2))
+        for number in range(20):
+            home.put(f"part-{number}", bytes(1 << 16))
+        space = cluster.json("share", "space", "homes", "--scan", on=3)
+        equal((space["users"], space["folders"]), ([{"name": "bob", "bytes": 20 << 16, "files": 20}],) * 2)
+        until("the cluster warns", lambda: "'bob' at 125 %" in cluster.ask("status"), seconds=90)
+        equal(max(cluster.metric(node, 'share_fullest_quota_percent{share="homes"}') for node in cluster.nodes), 125)
+
+    def a_user_changes_her_password() -> None:
+        cluster.do("user", "add", "eve")
+        cluster.fails("present password is wrong", "user", "change-password", "eve", text="guess\nnew\n")
+        cluster.do("user", "change-password", "eve", text="secret\r\nnew\r\n")
+        has(cluster.smbclient("homes" if permissions == "windows" else "IPC$", "help", node=2, user="eve%new"), "allinfo")
+
+    def the_help_desk_does_it_in_a_browser() -> None:
+        cluster.do("user", "add", "hal")
+        cluster.do("server", "set", "help_desk+=hal")
+        cluster.do("web", "enable")
+        alice.put("=offer.txt", b"offer")
+        delete(alice, "=offer.txt")
+        with browsing(cluster.host(2)) as web:
+            web.log_on("hal")
+            web.follow("Audit")
+            until("the page has the deletion", lambda: "delete" in web.submit("Search", text="offer", user="ALICE") and web.column("action")[:1] == ["delete"])
+            web.look("audit")
+            with web.page.expect_download() as download:
+                web.page.get_by_role("link", name="Export as CSV").click()
+            rows = list(csv.DictReader(io.StringIO(Path(download.value.path()).read_text("utf-8-sig"))))
+            equal((rows[0]["action"], rows[0]["path"]), ("delete", "data/=offer.txt"))
+            has(web.follow("Versions"), "bin of alice")
+            web.look("versions")
+            web.click(web.page.locator("td").get_by_role("link", name="Restore"))
+            web.look("restore")
+            assert "old rights" not in web.text()
+            has(web.submit("Restore"), "Restored 1 file")
+            equal(alice.get("=offer.txt"), b"offer")
+            until("the first scan is complete", lambda: cluster.json("share", "space", "data")["scanned"])
+            has(web.visit("/space?share=data"), "alice", "from a scan")
+            web.look("space")
+            has(web.submit("Scan now"), "Started a scan")
+        until("the event names the person", lambda: ("hal", "restore", "data/=offer.txt") in events("--user", "hal"))
+
+    def events_outlive_their_node() -> None:
+        alice.put("by-nfs")
+        Nfs(UIDS["bob"], cluster.host(1)).remove("data", "by-nfs")
+        deletion = [(f"bob (uid {UIDS['bob']})", "delete", "data/by-nfs")]
+        until("another node has the event", lambda: events("data/by-nfs", "--action", "delete") == deletion)
+        assert outcome(alice.get, ".tenure/audit") != "OK"
+        cluster.kill(1)
+        cluster.leader()
+        equal(events("--user", "bob", "--find", "BY nfs", "--since", "1h", on=2), deletion)
+        equal(events("--until", "2020-01-01"), [])
+        has(cluster.do("file", "restore", "data/by-nfs", on=2), "Restored 1 file")
+
+        # A finished file with events from yesterday and from before the retention.
+        times = [int(time.time() - days * 86400) * 10**6 + number for days in (100, 1) for number in range(12000)]
+        lines = "".join(f"{micros}\twrite\tok\tzoe\t10.0.0.7:1\tn9\tdata\told\t\t\n" for micros in times)
+        (top / f".tenure/audit/{times[0]}-1-{times[-1]}.tsv.gz").write_bytes(gzip.compress(lines.encode()))
+        equal(len(set(cluster.do("audit", "data/old", "--csv", on=2).splitlines())), 1 + 12000)
+
+    with Cluster(user=AS_ROOT if permissions == "unix" else AS_USER) as cluster:
+        top, snapshots = put(cluster.root / "data", None), put(cluster.root / "snapshots", None)
+        os.chown(top, NODE_UID, NODE_UID)
+        cluster.form(3)
+        cluster.open_share("data", f"permissions={permissions}", "recycle=30d", f"snapshots={snapshots}", "allow=alice,bob", EXPORTED)
+        alice, bob = Smb("alice", "data", cluster.host(1)), Smb("bob", "data", cluster.host(2))
+        each(
+            a_file_comes_back_from_a_bin,
+            a_folder_comes_back_from_a_snapshot,
+            a_long_search_misses_nothing,
+            the_space_has_its_users,
+            a_user_changes_her_password,
+            the_help_desk_does_it_in_a_browser,
+            events_outlive_their_node,
+        )
+
+
+def checks() -> Checks:
+    yield from ((f"with {kind} permissions", partial(tasks, kind)) for kind in ("windows", "unix"))
