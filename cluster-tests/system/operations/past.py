@@ -9,9 +9,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from harness import mounts
 from harness.browser import browsing
-from harness.cluster import AS_ROOT, AS_USER, EXPORTED, NODE_UID, UIDS, Cluster, put
+from harness.cluster import AS_ROOT, AS_USER, EXPORTED, NODE_UID, UIDS, WORKS, Cluster, put
 from harness.host import each, equal, has, run, until
+from harness.kinds import mounted
 from harness.raw import outcome
 from harness.raw_nfs import Nfs
 from harness.raw_smb import MAY_SET_LIST, Smb, unix_user
@@ -53,7 +55,7 @@ def tasks(permissions: str) -> None:
         has(cluster.do(*first), "budget (restored).txt")
         with alice.opened("plans/budget.txt"):
             cluster.fails("a client has the present file open", *first, "--replace", on=2)
-        cluster.do(*first, "--replace", on=2)
+        cluster.do(*first, "--replace", "--yes", on=2)
         equal((alice.get("plans/budget.txt"), sorted(os.listdir(top / "plans"))), (b"first", ["budget (restored).txt", "budget.txt"]))
         assert ("replaced-by-restore", 6) in [(one["bin"], one["bytes"]) for one in versions("data/plans/budget.txt")]
         until("the restores are audited", lambda: len(events("data/plans", "--action", "restore")) == 3)
@@ -74,7 +76,7 @@ def tasks(permissions: str) -> None:
         equal(sorted(os.listdir(top / copy)), ["a.txt", "deep", "empty", "link"])
         equal([alice.get(f"{copy}/{name}") for name in ("a.txt", "deep/b.txt", "deep:note")], [b"docs/a.txt", b"docs/deep/b.txt", b"docs/deep:note"])
         equal((top / copy / "a.txt").stat().st_mtime_ns, (snapshots / SNAPSHOT / "docs/a.txt").stat().st_mtime_ns)
-        cluster.do("file", "restore", "data/docs", "--replace", "--old-rights")
+        cluster.do("file", "restore", "data/docs", "--replace", "--old-rights", "--yes")
         equal((alice.get("docs/a.txt"), bob.get("docs/pay.txt")), (b"docs/a.txt", b"docs/pay.txt"))
 
     def a_long_search_misses_nothing() -> None:
@@ -97,7 +99,7 @@ def tasks(permissions: str) -> None:
         cluster.do("user", "add", "eve")
         cluster.fails("present password is wrong", "user", "change-password", "eve", text="guess\nnew\n")
         cluster.do("user", "change-password", "eve", text="secret\r\nnew\r\n")
-        has(cluster.smbclient("homes" if permissions == "windows" else "IPC$", "help", node=2, user="eve%new"), "allinfo")
+        has(cluster.smbclient("IPC$", "help", node=2, user="eve%new"), "allinfo")
 
     def the_help_desk_does_it_in_a_browser() -> None:
         cluster.do("user", "add", "hal")
@@ -162,5 +164,27 @@ def tasks(permissions: str) -> None:
         )
 
 
+def on_cephfs() -> None:
+    with mounted(mounts.ceph()) as cluster:
+        (cluster.points[0] / "team").mkdir()
+        cluster.do("share", "add", "team", "--path", cluster.root / "team", "recycle=30d")
+        until("all nodes serve the share", lambda: all(WORKS in cluster.smbclient("team", node=node) for node in cluster.nodes))
+        client = cluster.connect(1, "team")
+        client.mkdir("plans")
+        client.put(r"plans\q3", b"old")
+        client.put(r"plans\q3:note", b"note")
+        cluster.do("share", "snapshot", "team")
+        client.put(r"plans\q3", b"newer")
+        client.delete(r"plans\q3")
+        until("another node has the event", lambda: cluster.json("audit", "team/plans", "--action", "delete", on=2)["events"])
+        found = cluster.json("file", "versions", "team/plans/q3", on=3)["versions"]
+        equal([(one["bytes"], one["bin"]) for one in found], [(5, "alice"), (3, None)])
+        for version in reversed(found):
+            cluster.do("file", "restore", "team/plans/q3", "--version", version["id"], on=2)
+        equal([client.get(rf"plans\{name}") for name in ("q3", "q3:note", "q3 (restored)")], [b"old", b"note", b"newer"])
+        equal(cluster.json("share", "space", "team", "--scan", on=3)["users"], [{"name": "alice", "bytes": 13, "files": 3}])
+
+
 def checks() -> Checks:
     yield from ((f"with {kind} permissions", partial(tasks, kind)) for kind in ("windows", "unix"))
+    yield "on CephFS", on_cephfs

@@ -83,7 +83,10 @@ impl Comparison<'_> {
             || version.above().len().checked_sub(levels_up).is_none_or(|depth| {
                 acl_gives_more(&acl(&version.above()[depth], &version.above()[..depth], Kind::Directory), &present_acl, false)
             });
-        Ok(has_narrowed && acl_gives_more(&former_acl, &present_acl, true))
+        let with_same_owners =
+            Descriptor { owner: former_acl.owner.clone(), group: former_acl.group.clone(), ..Descriptor::default() };
+        let of_new_entry = with_same_owners.completed(&config, &nearest.with_above()?, version.kind());
+        Ok(has_narrowed && acl_gives_more(&former_acl, &of_new_entry, true))
     }
 
     fn gives_more_in_unix(&self, share: &ShareSpec, former: &[u8], present: &[u8]) -> bool {
