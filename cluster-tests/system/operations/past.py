@@ -11,7 +11,16 @@ from typing import Any
 
 from harness import mounts
 from harness.browser import browsing
-from harness.cluster import AS_ROOT, AS_USER, EXPORTED, NODE_UID, UIDS, WORKS, Cluster, put
+from harness.cluster import (
+    AS_ROOT,
+    AS_USER,
+    EXPORTED,
+    NODE_UID,
+    UIDS,
+    WORKS,
+    Cluster,
+    put,
+)
 from harness.host import each, equal, has, run, until
 from harness.kinds import mounted
 from harness.raw import outcome
@@ -54,7 +63,7 @@ def tasks(permissions: str) -> None:
         first = ("file", "restore", "data/plans/budget.txt", "--version", found[0]["id"])
         has(cluster.do(*first), "budget (restored).txt")
         with alice.opened("plans/budget.txt"):
-            cluster.fails("a client has the present file open", *first, "--replace", on=2)
+            cluster.fails("a client has the present file open", *first, "--replace", "--yes", on=2)
         cluster.do(*first, "--replace", "--yes", on=2)
         equal((alice.get("plans/budget.txt"), sorted(os.listdir(top / "plans"))), (b"first", ["budget (restored).txt", "budget.txt"]))
         assert ("replaced-by-restore", 6) in [(one["bin"], one["bytes"]) for one in versions("data/plans/budget.txt")]

@@ -37,7 +37,7 @@ fn a_read_only_share_refuses_each_change_and_logs_it() {
     let log = tempfile::NamedTempFile::new().unwrap();
     let lines = tracing_subscriber::fmt().with_writer(Arc::new(log.reopen().unwrap())).with_ansi(false);
     lines.with_env_filter(format!("{}=info", files::AUDIT_TARGET)).init();
-    let stage = Stage::with_other(|share| (share.config.read_only, share.audits()) = (true, true));
+    let stage = Stage::with_other(|share| (share.config.read_only, share.logs_audit) = (true, true));
     stage.put("../other/f", "data");
     let mut client = stage.client("a");
     let top = client.share(OTHER);
