@@ -311,7 +311,8 @@ impl Life {
                 before.is_some() && now > before && now > had.or(before) && (had.is_some() || !client.id.has_machine_credential())
             };
             self.revoke(&client, is_too_weak).await;
-            // A recall on a removed share would lose the opens and locks that the client has cached.
+            // A recall on a removed share would lose the opens and locks that the client has
+            // cached.
             let is_outdated = |part: &&Part| now.get(&part.share).is_some_and(|keys| before.get(&part.share) != Some(keys));
             let outdated: Vec<Other> =
                 client.states.lock().delegations.iter().map(|held| &held.part).filter(is_outdated).map(|part| part.other).collect();

@@ -63,8 +63,8 @@ impl Life {
 
     /// Closes a client's opens on the shares that are not exported to its address.
     ///
-    /// The state on a removed share stays for a lease, because a program has to keep its lock if the
-    /// operator adds the share again.
+    /// The state on a removed share stays for a lease, because a program has to keep its lock if
+    /// the operator adds the share again.
     pub(crate) async fn close_unexported(&self, client: &Client) {
         let address = client.address();
         client.shares.lock().retain(|share| is_exported(&self.shares, *share, address));

@@ -129,7 +129,8 @@ fn the_storage_makes_its_system_calls_in_one_module() {
     for source in sources().iter().filter(|source| source.is_rust() && !source.is_test()) {
         if source.path.strip_prefix("files/storage/src/").is_some_and(|path| path != "base/sys.rs") {
             let lines = code(source).take_while(|line| *line != "mod tests {");
-            let calling = lines.filter(|line| calls.iter().any(|call| line.contains(call)));
+            // A decoder reads from memory.
+            let calling = lines.filter(|line| !line.contains("GzDecoder::new(&") && calls.iter().any(|call| line.contains(call)));
             found.extend(calling.map(|line| format!("{}: {}", source.path, line.trim())));
         }
     }

@@ -12,7 +12,8 @@ use crate::operations::past::{Cursor, NotRestored, RestoreOrder, Search, StoredV
 use crate::share::Share;
 
 impl Shares {
-    /// One page of the versions at or below a `path` in a share, with backslashes between its names.
+    /// One page of the versions at or below a `path` in a share, with backslashes between its
+    /// names.
     #[boxed]
     pub async fn search_versions(
         &self,

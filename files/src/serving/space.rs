@@ -19,7 +19,8 @@ use crate::base::registration::Concern;
 use crate::share::Share;
 use crate::share::scan::nameless;
 
-/// The node looks so often whether a scan is due. The first look spares a node that has just started.
+/// The node looks so often whether a scan is due. The first look spares a node that has just
+/// started.
 const LOOK_EVERY: Duration = Duration::from_secs(600);
 /// A scan serves for this time, and for at least so many times as long as it took.
 const SCAN_SERVES_SECONDS: u64 = 3600;
@@ -52,7 +53,8 @@ impl Shares {
     /// The last scan of a share. It starts one on request, and if there has been none.
     #[boxed]
     pub async fn space_use(&self, slot: &Slot, share: &Share, scans: bool) -> storage::Result<pb::ReadSpaceUseResponse> {
-        // The scan may end during the read, and the caller must not take the former one for its result.
+        // The scan may end during the read, and the caller must not take the former one for its
+        // result.
         let was_scanning = *slot.scanning.is_wanted.borrow();
         let problem = *slot.scanning.problem.lock();
         let scan = share.last_scan().await?;

@@ -27,7 +27,8 @@ pub struct Audit {
     /// A user's name or uid
     #[arg(long, short, value_name = "NAME")]
     user: Option<String>,
-    /// create, write, rename, link, permissions, delete, undelete or restore; commas separate several
+    /// create, write, rename, link, permissions, delete, undelete or restore; commas separate
+    /// several
     #[arg(long, value_name = "ACTION")]
     action: Option<String>,
     /// From this time on, as 2027-01-08, '2027-01-08 14:05' in UTC, or an age such as 2h or 7d

@@ -28,7 +28,8 @@ pub enum File {
     Close(FileClose),
     /// Search a share's recycle bins and snapshots for former versions
     Versions(versions::FileVersions),
-    /// Bring a file or folder back from a recycle bin or a snapshot, with its permissions and streams
+    /// Bring a file or folder back from a recycle bin or a snapshot, with its permissions and
+    /// streams
     Restore(versions::FileRestore),
     /// Give a restored file or folder its named streams from a backup; run it as root on a node
     RestoreStreams(RestoreStreams),

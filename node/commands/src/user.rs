@@ -25,7 +25,8 @@ use super::remote::{Remote, with_defaults_of};
 pub enum User {
     /// Add a user or change a user's password; prompts for the password, or reads it from standard input
     Add(OfUser<RecordAdd>),
-    /// Change a password as its user does; prompts for the present and the new one, or reads two lines
+    /// Change a password as its user does; prompts for the present and the new one, or reads two
+    /// lines
     ChangePassword(RecordOne),
     /// Change keys of a user in the catalog, as in: tenure user set alice groups+=staff
     Set(OfUser<RecordSet>),

@@ -1,8 +1,8 @@
 //! The files of a volume's audit log, in `.tenure/audit` (docs/stored-data.md).
 //!
 //! Each node appends lines to a file of its own, so no node waits for another. It compresses a file
-//! that it has finished. A file's name has the times of its events, so that neither a search nor the
-//! expiry has to open the others.
+//! that it has finished. A file's name has the times of its events, so that neither a search nor
+//! the expiry has to open the others.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};

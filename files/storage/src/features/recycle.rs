@@ -33,8 +33,8 @@ use crate::volume::metadata::records::Extra;
 pub const BIN_GROUP: [u8; 16] = [1, 2, 0, 0, 0, 0, 0, 9, 1, 0, 0, 0, 2, 0, 0, 0];
 /// The path of the bin in the volume.
 const MARK_XATTR: &str = "user.tenure.bin";
-/// The name that a file had before its client gave it a [temporary one](is_deletion_name), or before
-/// it got a number in its bin.
+/// The name that a file had before its client gave it a [temporary one](is_deletion_name), or
+/// before it got a number in its bin.
 const FORMER_NAME_XATTR: &str = "user.tenure.former";
 /// A bin keeps this many files of one name under small numbers. Further ones get random numbers, so that a deletion takes few lookups.
 const COUNTED_MAX: u32 = 20;

@@ -57,7 +57,8 @@ fn without_formulas(text: &str) -> String {
     printable(text).split_inclusive([';', ',']).map(guarded).collect()
 }
 
-/// Lines of CSV. The first part of an export has a byte order mark for Excel, and the columns' names.
+/// Lines of CSV. The first part of an export has a byte order mark for Excel, and the columns'
+/// names.
 pub fn csv(events: &[Event], is_first: bool) -> Vec<u8> {
     let mut writer =
         csv::WriterBuilder::new().terminator(csv::Terminator::CRLF).from_writer(Vec::from(if is_first { "\u{feff}" } else { "" }));

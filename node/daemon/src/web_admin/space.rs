@@ -41,7 +41,8 @@ pub(super) async fn page(visit: &Visit<'_>) -> Result<Page, Status> {
             None => {}
         }
     };
-    // A reload would take what is typed into the list's search, so only a page without a list has one.
+    // A reload would take what is typed into the list's search, so only a page without a list has
+    // one.
     let awaits_first = matches!(&space, Some(Ok(space)) if space.is_scanning && !space.has_scan());
     Ok(Page { content, refresh_seconds: awaits_first.then_some(REFRESH_SECONDS) })
 }

@@ -170,8 +170,8 @@ impl Restore<'_> {
             if version.stat(caller).await?.attributes.contains(Attributes::SPARSE) {
                 copy.set_sparse(caller, true).await?;
             }
-            // With the mark, another node deletes the half copy if this one is lost. The mark has to
-            // end before the streams are copied, because it refuses their opens.
+            // With the mark, another node deletes the half copy if this one is lost. The mark has
+            // to end before the streams are copied, because it refuses their opens.
             mark_for_deletion(caller, &copy, true).await?;
             let bytes = copy.copy_data(caller, version).await?;
             mark_for_deletion(caller, &copy, false).await?;
@@ -184,8 +184,8 @@ impl Restore<'_> {
         };
         let restored: Result<_> = restored.await;
         if restored.is_err() && copy.run(caller, Cost::Long, move |handle| handle.is_at(&path)).await == Ok(true) {
-            // A rename that has failed may have been made, so only a copy under its first name goes.
-            // The caller gets the first error.
+            // A rename that has failed may have been made, so only a copy under its first name
+            // goes. The caller gets the first error.
             mark_for_deletion(caller, &copy, true).await.ok();
         }
         let released = copy.release(caller).await;
@@ -297,14 +297,14 @@ impl Restore<'_> {
 }
 
 /// Unlike a client's deletion, this one passes no recycle bin.
-async fn mark_for_deletion(caller: &mut Caller<'_>, copy: &Open, delete: bool) -> crate::Result<()> {
+async fn mark_for_deletion(caller: &mut Caller<'_>, copy: &Open, delete: bool) -> crate::base::Result<()> {
     copy.ask(caller, &Operation::Dispose { delete }).await?;
     copy.set_deleting(delete);
     Ok(())
 }
 
 /// Copies the streams, the extended attributes, the attributes and the times.
-async fn copy_metadata(caller: &mut Caller<'_>, version: &Open, copy: &Open) -> crate::Result<()> {
+async fn copy_metadata(caller: &mut Caller<'_>, version: &Open, copy: &Open) -> crate::base::Result<()> {
     copy.copy_streams(caller, version).await?;
     let details = version.details(caller, false, true).await?;
     if !details.extended.is_empty() {
