@@ -159,7 +159,8 @@ def exporting(kind: str) -> Iterator[Cluster]:
     with Cluster("[fence]\nceph = []", points=mounts.below(mounted(kind))) as nodes:
         nodes.form(3)
         put(nodes.points[0] / "nodes", None)
-        nodes.do("share", "add", "nodes", "--path", nodes.root / "nodes", EXPORTED, "permissions=unix")
+        # The audit log makes three calls for each batch of events, so their number depends on the machine's speed.
+        nodes.do("share", "add", "nodes", "--path", nodes.root / "nodes", EXPORTED, "permissions=unix", "audit_keep=false")
         until("the nodes have probed their mounts", lambda: "still probing" not in nodes.ask("doctor"), seconds=180)
         yield nodes
 
