@@ -6,13 +6,14 @@
 //! | `registration`, `settings` | the present settings of one share, and of all shares |
 //! | `budget`, `rate`, `traffic`, `origin` | what clients may use, and what they have used |
 //! | `notify` | change events, and who waits for them |
-//! | `event_queue`, `words` | the events for the audit log, and the words by which operators search |
+//! | `event_queue`, `event_spool`, `words` | the events for the audit log, and the words by which operators search |
 //! | `work` | the one way in which a call reaches a volume |
 //! | `version_paths` | a cache for the previous versions that NFS clients read |
 
 pub mod budget;
 pub(crate) mod error;
 pub(crate) mod event_queue;
+pub(crate) mod event_spool;
 pub(crate) mod notify;
 pub(crate) mod origin;
 pub(crate) mod rate;

@@ -11,6 +11,7 @@ mod names;
 mod opens;
 mod places;
 mod ranges;
+mod removed_share;
 mod security;
 mod setup;
 mod versions;

@@ -33,8 +33,6 @@ use crate::v3::{Followers, LockOrder, Machines};
 const CLIENTS_MAX: usize = 16_384;
 const CLIENTS_PER_ADDRESS_MAX: usize = 8192;
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
-/// The search for state on removed shares reads every open, so it is rarer than the sweep.
-const SHARE_CHECKS_PER_LEASE: u32 = 6;
 const WAITS_END_WITHIN: Duration = Duration::from_millis(200);
 /// How long a change of the catalog waits for the check of the clients' opens.
 const CHECKED_WITHIN: Duration = Duration::from_secs(2);
@@ -64,8 +62,6 @@ pub(crate) struct Life {
     known_keys: Mutex<BTreeMap<u64, Arc<ShareSpec>>>,
     /// The last keys of each removed share.
     removed_keys: Mutex<BTreeMap<u64, Arc<ShareSpec>>>,
-    /// For each removed share on which a client has state, the time at which the node noticed that.
-    pub(crate) missed_since: Mutex<BTreeMap<u64, Instant>>,
     /// The incarnation is over, and its connections and tasks with it.
     pub(crate) ended: CancellationToken,
 }
@@ -98,7 +94,6 @@ impl Life {
             listings,
             known_keys,
             removed_keys: Mutex::default(),
-            missed_since: Mutex::default(),
             ended,
         });
         life.service.listen_for_nfs(Box::new(Listener(Arc::downgrade(&life))));
@@ -287,18 +282,20 @@ impl Life {
         *self.namespace.lock() = Arc::new(Namespace::of(&self.shares));
         let now = keys_of(&self.shares);
         let mut before = std::mem::replace(&mut *self.known_keys.lock(), now.clone());
-        self.missed_since.lock().retain(|share, _| !now.contains_key(share));
         if before != now {
             // The change may have cured the clients. Those that it has not cured will try again.
             self.end_all_warnings();
         }
         {
-            // A share can come back with a higher level of security.
+            // A removed share can come back with a higher level of security. The checks below can
+            // notice that only if `before` has the keys that the share had at its removal.
             let mut removed = self.removed_keys.lock();
             before.append(&mut removed);
-            removed.extend(
-                before.iter().filter(|(share, _)| !now.contains_key(share)).map(|(share, keys)| (*share, Arc::clone(keys))),
-            );
+            for (share, keys) in &before {
+                if !now.contains_key(share) {
+                    removed.insert(*share, Arc::clone(keys));
+                }
+            }
         }
         let mut checks = Vec::new();
         for client in self.all_clients() {
@@ -311,8 +308,8 @@ impl Life {
                 before.is_some() && now > before && now > had.or(before) && (had.is_some() || !client.id.has_machine_credential())
             };
             self.revoke(&client, is_too_weak).await;
-            // A recall on a removed share would lose the opens and locks that the client has
-            // cached.
+            // The delegations on a removed share are not recalled. The client would have to report
+            // the opens and locks that it holds under them, and would lose those by ESTALE.
             let is_outdated = |part: &&Part| now.get(&part.share).is_some_and(|keys| before.get(&part.share) != Some(keys));
             let outdated: Vec<Other> =
                 client.states.lock().delegations.iter().map(|held| &held.part).filter(is_outdated).map(|part| part.other).collect();
@@ -332,15 +329,8 @@ impl Life {
 
     /// Ends the clients whose lease has run out. It runs until it is dropped.
     pub(crate) async fn expire_clients(self: &Arc<Self>) {
-        let mut shares_checked = Instant::now();
         loop {
             tokio::time::sleep(SWEEP_EVERY).await;
-            if shares_checked.elapsed() > self.config.lease_time / SHARE_CHECKS_PER_LEASE {
-                for client in self.all_clients() {
-                    self.close_unexported(&client).await;
-                }
-                shares_checked = Instant::now();
-            }
             self.contexts.sweep(self.kerberos_domain().is_some());
             self.end_expired_warnings();
             self.sweep_machines();

@@ -5,7 +5,7 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use files::Shares;
 
@@ -63,15 +63,21 @@ impl Life {
 
     /// Closes a client's opens on the shares that are not exported to its address.
     ///
-    /// The state on a removed share stays for a lease, because a program has to keep its lock if
-    /// the operator adds the share again.
+    /// The state on a removed share stays while the client renews it, as on Linux' server. A
+    /// program then keeps its lock if the operator adds the share again.
     pub(crate) async fn close_unexported(&self, client: &Client) {
         let address = client.address();
         client.shares.lock().retain(|share| is_exported(&self.shares, *share, address));
-        let goes = |part: &Part| match self.shares.with_id(part.share) {
-            Some(slot) => !slot.config().exports_to(address),
-            None => self.missed_since.lock().entry(part.share).or_insert_with(Instant::now).elapsed() > self.config.lease_time,
-        };
-        self.revoke(client, goes).await;
+        let is_refused = |part: &Part| self.shares.with_id(part.share).is_some_and(|slot| !slot.config().exports_to(address));
+        self.revoke(client, is_refused).await;
+
+        // A descriptor would keep the removed share's mount busy, so each open there drops its
+        // descriptor. The open stays in the table, and its next use opens the file again.
+        // `sweep_delegations` drops the descriptor of a delegation once that is idle.
+        for part in client.states.lock().opens.values_mut().flat_map(|state| &mut state.parts) {
+            if self.shares.with_id(part.share).is_none() {
+                part.open = None;
+            }
+        }
     }
 }

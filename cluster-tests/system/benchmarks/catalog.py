@@ -1,5 +1,7 @@
 """Measures the catalog at its intended size, and the cost of the audit log. The rows are those of docs/benchmarks.md."""
 
+import gzip
+import random
 import re
 import statistics
 import subprocess
@@ -15,6 +17,8 @@ from harness.machines import NODES
 from harness.options import OPTIONS
 
 SHARES, USERS, FILES = 1024, 100_000, 1000
+EVENTS, EVENTS_IN_FILE, STEP_MICROS = 10_000_000, 40_000, 500_000
+ACTIONS = ("create", "write", "delete")
 
 
 def seconds(action: Callable[..., object], *arguments: object) -> float:
@@ -70,16 +74,41 @@ def check_a_large_catalog() -> None:
 
 def check_the_cost_of_the_audit_log() -> None:
     with administered() as cluster:
-        cluster.add_share("seen")
+        cluster.add_share("silent", "audit_keep=false")
+        cluster.add_share("stored")
+        cluster.add_share("logged", "audit=true")
+        shares = ["silent", "stored", "logged"]
         (source := folder("source") / "small").write_bytes(bytes(4096))
         script = "".join(f"put {source} {number}\n" for number in range(FILES)) + "del *\n"
-        command = ["smbclient", "//10.0.0.1/seen", "--use-kerberos=off", "-U", "alice%secret"]
+        options = ["--use-kerberos=off", "-U", "alice%secret"]
 
-        def work(audit: bool) -> float:
-            cluster.do("share", "set", "seen", f"audit={audit}")
-            return seconds(partial(subprocess.run, command, input=script, capture_output=True, text=True, check=True))
+        def work(share: str) -> float:
+            return seconds(partial(subprocess.run, ["smbclient", f"//10.0.0.1/{share}", *options], input=script, capture_output=True, text=True, check=True))
 
-        assert WORKS in cluster.smbclient("seen")
-        rounds = [{audit: work(audit) for audit in (turn % 2 == 0, turn % 2 == 1)} for turn in range(OPTIONS.rounds)]
-        assert cluster.log(1).count("share_audit") > 3 * FILES * OPTIONS.rounds - 100
-        report("small files with `audit`, beside the time without", f"{statistics.median(times[True] / times[False] for times in rounds):.2f}")
+        for share in shares:
+            until("the share is served", partial(lambda share: WORKS in cluster.smbclient(share), share))
+        rounds = [{share: work(share) for share in shares[turn % 3 :] + shares[: turn % 3]} for turn in range(3 * OPTIONS.rounds)]
+        assert cluster.log(1).count("share_audit") > 9 * FILES * OPTIONS.rounds - 100
+        for share, words in (("stored", "the default audit log"), ("logged", "`audit=true` too")):
+            report(f"small files with {words}, beside the time without any", f"{statistics.median(times[share] / times['silent'] for times in rounds):.2f}")
+
+
+def check_a_search_in_ten_million_events() -> None:
+    def line(number: int) -> str:
+        path = f"team{number % 97}\\year {number % 13}\\report-{chance.getrandbits(40):x}.docx"
+        return f"{first + number * STEP_MICROS}\t{ACTIONS[number % 3]}\tok\tuser{number % 499}\t10.0.{number % 7}.{number % 251}:{50000 + number % 499}\tn1\tseen\t{path}\t\t\n"
+
+    with administered() as cluster:
+        top = cluster.add_share("seen")
+        cluster.connect(1, "seen").put("first", b"")
+        until("the log has its folder", (top / ".tenure/audit").exists)
+        chance = random.Random(1)
+        first = int(time.time() * 10**6) - EVENTS * STEP_MICROS
+        for start in range(0, EVENTS, EVENTS_IN_FILE):
+            lines = "".join(map(line, range(start, start + EVENTS_IN_FILE)))
+            name = f"{first + start * STEP_MICROS}-1-{first + (start + EVENTS_IN_FILE) * STEP_MICROS}.tsv.gz"
+            (top / ".tenure/audit" / name).write_bytes(gzip.compress(lines.encode(), 2))
+        # None of these searches fills a page, so each reads all events.
+        searches = (("seen/team5/year 3/report-0.docx",), ("--find", "REPORT fffff"), ("--user", "user7", "--action", "rename"))
+        times = [seconds(cluster.do, "audit", *search) for search in searches]
+        report("search of 10 million audit events by path, by words and by user", ", ".join(f"{one:.1f} s" for one in times))

@@ -1,22 +1,74 @@
-"""An NFS 4 client keeps its opens and locks while its share is removed and added again."""
+"""Linux keeps its opens and locks while its share is removed and added again."""
 
-from harness.cluster import EXPORTED, UIDS, Cluster, put
+import os
+import time
+
+from harness import guest_calls
+from harness.client import OK, status
+from harness.cluster import NETWORK
+from harness.guest import booted
 from harness.host import equal, until
-from harness.raw import outcome
-from harness.raw_nfs import Nfs
+from harness.kinds import LEASE_SECONDS, exporting
+from harness.machines import NODES, V4, holders
+
+from nfs.linux import LOCK_NOT_GRANTED
 
 
 def check_a_lock_outlasts_the_removal() -> None:
-    with Cluster() as cluster:
-        cluster.form(1)
-        top = cluster.open_share("data", EXPORTED)
-        put(top / "file")
-        holder, rival = (Nfs(UIDS["alice"], cluster.host(1), name=name) for name in ("holder", "rival"))
-        file = holder.handle("data/file")
-        state = holder.open("data", "file", writes=True)
-        holder.lock(file, state)
+    def rival_locks(name: str) -> int:
+        with cluster.connect(min(set(NODES) - set(holders(V4))), "data").open(name) as file:
+            return status(file.lock, True)
+
+    def has_descriptor() -> bool:
+        links = (link for node in cluster.running.values() for link in os.scandir(f"/proc/{node.pid}/fd"))
+        return any(os.path.realpath(link.path).startswith(f"{host}/nfs") for link in links)
+
+    def outlast_a_lease() -> None:
+        time.sleep(LEASE_SECONDS + 5)
+        equal(has_descriptor(), False)
+
+    def lose_the_node(fault: str) -> None:
+        (node,) = holders(V4)
+        with cluster.fault(fault, node):
+            until("the address has moved", lambda: set(holders(V4)) - {node})
+            outlast_a_lease()
+
+    def add_again() -> None:
+        cluster.do("share", "add", "data", "--path", host, NETWORK, "nfs_root_squash=false", "nfs3=true")
+        cluster.settle()
+
+    with exporting(f'addresses = ["{V4}/24 on eth0"]') as cluster, booted() as linux:
+        host = cluster.export("data", "nfs3=true")
+        # The client's other share keeps its traffic going.
+        cluster.export("other")
+        linux.mount(f"{V4}:/other")
+        held = {f"nfs{version}": linux.mount(f"{V4}:/data", f"vers={version}") for version in ("3", "4.2")}
+        descriptors = {name: linux.call(os.open, point / name, os.O_RDWR | os.O_CREAT) for name, point in held.items()}
+        for descriptor in descriptors.values():
+            linux.call(guest_calls.lock, descriptor)
+
+        for fault in ("", "drain", "kill"):
+            cluster.do("share", "remove", "data")
+            if fault:
+                lose_the_node(fault)
+            else:
+                outlast_a_lease()
+            add_again()
+            for name, descriptor in descriptors.items():
+                equal((fault, name, rival_locks(name)), (fault, name, LOCK_NOT_GRANTED))
+                linux.call(guest_calls.write, descriptor, f"after {fault}".encode().ljust(20))
+                equal((host / name).read_text().strip(), f"after {fault}".strip())
+
+        # Programs that unlock or end meanwhile leave no lock behind.
+        for name in ("nfs-closed", "nfs-unlocked"):
+            (host / name).touch()
+            # Linux would keep its locks to itself under a delegation.
+            with cluster.connect(1, "data").open(name):
+                descriptors[name] = linux.call(os.open, held["nfs4.2"] / name, os.O_RDWR)
+                linux.call(guest_calls.lock, descriptors[name])
         cluster.do("share", "remove", "data")
-        equal(outcome(holder.write, file, state), "STALE")
-        cluster.open_share("data", EXPORTED)
-        until("the holder writes through its open", lambda: outcome(holder.write, file, state) == "OK")
-        equal(outcome(rival.lock, file, rival.open("data", "file", writes=True)), "DENIED")
+        linux.error(os.close, descriptors["nfs-closed"])
+        for name in ("nfs3", "nfs-unlocked"):
+            linux.error(guest_calls.unlock, descriptors[name])
+        add_again()
+        equal([rival_locks(name) for name in ("nfs3", "nfs-closed", "nfs-unlocked", "nfs4.2")], [OK, OK, OK, LOCK_NOT_GRANTED])

@@ -4,7 +4,9 @@ import csv
 import gzip
 import io
 import os
+import random
 import time
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -21,8 +23,9 @@ from harness.cluster import (
     Cluster,
     put,
 )
+from harness.guest import booted
 from harness.host import each, equal, has, run, until
-from harness.kinds import mounted
+from harness.kinds import exporting, mounted
 from harness.raw import outcome
 from harness.raw_nfs import Nfs
 from harness.raw_smb import MAY_SET_LIST, Smb, unix_user
@@ -68,6 +71,13 @@ def tasks(permissions: str) -> None:
         equal((alice.get("plans/budget.txt"), sorted(os.listdir(top / "plans"))), (b"first", ["budget (restored).txt", "budget.txt"]))
         assert ("replaced-by-restore", 6) in [(one["bin"], one["bytes"]) for one in versions("data/plans/budget.txt")]
         until("the restores are audited", lambda: len(events("data/plans", "--action", "restore")) == 3)
+
+    def a_user_cannot_offer_a_file_for_another_place() -> None:
+        alice.make_folder("own")
+        alice.put("own/offer", b"planted")
+        delete(alice, "own/offer")
+        equal(alice.change_name(".recycle/alice/own/offer", ".recycle/alice/planted"), "OK")
+        cluster.fails("by hand", "file", "restore", "data/planted")
 
     def a_folder_comes_back_from_a_snapshot() -> None:
         for folder in ("docs", "docs/deep", "docs/empty"):
@@ -164,6 +174,7 @@ def tasks(permissions: str) -> None:
         alice, bob = Smb("alice", "data", cluster.host(1)), Smb("bob", "data", cluster.host(2))
         each(
             a_file_comes_back_from_a_bin,
+            a_user_cannot_offer_a_file_for_another_place,
             a_folder_comes_back_from_a_snapshot,
             a_long_search_misses_nothing,
             the_space_has_its_users,
@@ -171,6 +182,64 @@ def tasks(permissions: str) -> None:
             the_help_desk_does_it_in_a_browser,
             events_outlive_their_node,
         )
+
+
+def a_kill_loses_no_event() -> None:
+    def deleted() -> list[str]:
+        return sorted(event["path"] for event in cluster.json("audit", "data", "--action", "delete")["events"])
+
+    with Cluster() as cluster:
+        cluster.form(1)
+        cluster.open_share("data")
+        names = []
+        for turn in range(5):
+            alice = Smb("alice", "data", cluster.host(1))
+            batch = [f"{turn}-{number}" for number in range(10)]
+            for name in batch:
+                alice.put(name)
+            equal({alice.change_name(name) for name in batch}, {"OK"})
+            cluster.kill(1)
+            cluster.settle()
+            names += [f"data/{name}" for name in batch]
+        until("each deletion is there once", lambda: deleted() == names)
+        until("the local copies are gone", lambda: not list(cluster.state(1).glob("**/audit/*.tsv")))
+
+
+def with_linux() -> None:
+    """Linux caches the file through two nodes, while a third one restores it."""
+
+    def restore(name: str) -> str:
+        return cluster.do("file", "restore", f"team/{name}", "--replace", "--yes", on=3)
+
+    def copies() -> list[Path]:
+        return list(top.glob("restoring-*"))
+
+    with exporting() as cluster, booted() as linux, ThreadPoolExecutor() as threads:
+        top = cluster.export("team", "recycle=30d")
+        by_smb = linux.mount("//10.0.0.1/team", "username=alice,password=secret,vers=3.1.1", "cifs")
+        by_nfs = linux.mount("10.0.0.2:/team")
+        linux.run(f"echo right >{by_smb}/text; rm {by_smb}/text; echo wrong >{by_smb}/text; cat {by_smb}/text {by_nfs}/text")
+        until("the deletion is in the log", lambda: cluster.json("audit", "team/text", "--action", "delete", on=3)["events"])
+        restore("text")
+        for point in (by_smb, by_nfs):
+            until("Linux reads the restored file", partial(lambda point: linux.run(f"cat {point}/text") == "right", point))
+
+        large = random.Random(1).randbytes(1 << 20) * 400
+        for fault in ("drain", "kill"):
+            linux.run(f"touch {by_smb}/{fault}")
+            (top / fault).write_bytes(large)
+            linux.run(f"rm {by_smb}/{fault}; echo present >{by_smb}/{fault}")
+            version = ("--version", cluster.json("file", "versions", f"team/{fault}")["versions"][0]["id"])
+            restoring = threads.submit(cluster.tenure, "file", "restore", f"team/{fault}", *version, "--replace", "--yes", on=3)
+            while not copies() and not restoring.done():
+                time.sleep(0.002)
+            with cluster.fault(fault, 3):
+                has_succeeded = restoring.result().returncode == 0
+                until("no half copy is left", lambda: not copies())
+            assert (top / fault).read_bytes() in ([large] if has_succeeded else [large, b"present\n"])
+            cluster.do("file", "restore", f"team/{fault}", *version, "--replace", "--yes", on=3)
+            assert (top / fault).read_bytes() == large
+            assert len("present\n") in [one["bytes"] for one in cluster.json("file", "versions", f"team/{fault}")["versions"]]
 
 
 def on_cephfs() -> None:
@@ -197,3 +266,5 @@ def on_cephfs() -> None:
 def checks() -> Checks:
     yield from ((f"with {kind} permissions", partial(tasks, kind)) for kind in ("windows", "unix"))
     yield "on CephFS", on_cephfs
+    yield "a kill loses no event", a_kill_loses_no_event
+    yield "with Linux", with_linux

@@ -14,6 +14,8 @@ pub struct Recycling {
     pub retention: Retention,
     /// The deletion of a file is final if it has such a name, or lies in a folder that has.
     pub except: Vec<Pattern>,
+    /// A rename fails if the file that it replaces cannot go to a bin.
+    pub is_required: bool,
 }
 
 /// True if this path may lead into a bin.

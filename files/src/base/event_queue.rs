@@ -1,10 +1,13 @@
 //! The events of a share's audit log on their way to the storage, and their stored form
 //! (docs/stored-data.md).
 
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+
+use super::event_spool::{Spool, SpoolFile};
 
 /// The events that wait for storage which hangs or is full take at most this memory.
 pub(crate) const WAITING_BYTES_MAX: usize = 4 << 20;
@@ -56,6 +59,20 @@ impl AuditEvent<String> {
 }
 
 impl<'a> AuditEvent<&'a str> {
+    fn with_own_text(&self) -> AuditEvent<String> {
+        AuditEvent {
+            micros: self.micros,
+            action: self.action.to_owned(),
+            result: self.result.to_owned(),
+            user: self.user.to_owned(),
+            address: self.address.to_owned(),
+            node: self.node.to_owned(),
+            share: self.share.to_owned(),
+            path: self.path.to_owned(),
+            to: self.to.to_owned(),
+        }
+    }
+
     /// None for a damaged line. A later version may add fields at the end.
     pub(crate) fn parse(line: &'a str) -> Option<Self> {
         let mut start = 0;
@@ -87,12 +104,22 @@ pub(crate) struct EventQueue {
     pub(crate) has_news: Notify,
 }
 
+/// An event, with the local file that has a copy of it.
+#[derive(Debug)]
+pub(crate) struct QueuedEvent {
+    pub(crate) event: AuditEvent<String>,
+    pub(crate) copy: Option<Arc<SpoolFile>>,
+}
+
 #[derive(Debug, Default)]
 struct Waiting {
-    events: Vec<AuditEvent<String>>,
+    events: Vec<QueuedEvent>,
+    /// A server without a data folder has no spool.
+    spool: Option<Spool>,
     bytes: usize,
     last_micros: u64,
-    /// The time at which all failures so far would have passed, one in each period.
+    /// Each admitted failure moves this time on by [`FAILURE_PERIOD`]. The queue drops failures
+    /// while the time is [`FAILURES_AT_ONCE`] periods ahead of the clock.
     failures_pass: Option<Instant>,
     dropped: Dropped,
 }
@@ -101,7 +128,7 @@ struct Waiting {
 struct Dropped {
     changes: u64,
     failures: u64,
-    /// The times of the first one, on both clocks.
+    /// The time of the first dropped event, on the monotonic clock and in microseconds since 1970.
     since: Option<(Instant, u64)>,
 }
 
@@ -116,7 +143,8 @@ impl Waiting {
         is_admitted
     }
 
-    /// Equal lines count as one, so each event gets a microsecond of its own.
+    /// The time for a new event. The search takes two events of one node and microsecond for
+    /// duplicates, so each event gets a microsecond of its own.
     fn next_micros(&mut self) -> u64 {
         let now = now_micros();
         let is_just_taken = now <= self.last_micros && self.last_micros - now < 1_000_000;
@@ -126,20 +154,44 @@ impl Waiting {
 }
 
 impl EventQueue {
-    /// Gives the event its time.
+    /// Gives an event its time, and queues it. The queue only counts an event for which it has no
+    /// room, or which is one failure too many.
     pub(crate) fn push(&self, event: AuditEvent<String>) {
         let mut state = self.state.lock();
         let micros = state.next_micros();
         let has_failed = event.result != "ok";
         if state.bytes < WAITING_BYTES_MAX && (!has_failed || state.admits_failure()) {
             state.bytes += event.bytes();
-            state.events.push(AuditEvent { micros, ..event });
+            let event = AuditEvent { micros, ..event };
+            let copy = state.spool.as_mut().and_then(|spool| spool.append(micros, &event.line()));
+            state.events.push(QueuedEvent { event, copy });
         } else {
-            *(if has_failed { &mut state.dropped.failures } else { &mut state.dropped.changes }) += 1;
+            if has_failed {
+                state.dropped.failures += 1;
+            } else {
+                state.dropped.changes += 1;
+            }
             state.dropped.since.get_or_insert_with(|| (Instant::now(), micros));
         }
         drop(state);
         self.has_news.notify_one();
+    }
+
+    /// Copies all further events to a spool, and queues those that are left in it.
+    pub(crate) async fn attach(&self, spool: Spool) -> std::io::Result<()> {
+        self.state.lock().spool = Some(spool.clone());
+        let mut left = Vec::new();
+        for (file, text) in tokio::task::spawn_blocking(move || spool.leftovers()).await?? {
+            for event in text.split('\n').filter_map(AuditEvent::parse) {
+                left.push(QueuedEvent { event: event.with_own_text(), copy: Some(Arc::clone(&file)) });
+            }
+            file.release();
+        }
+        let mut state = self.state.lock();
+        state.bytes += left.iter().map(|queued| queued.event.bytes()).sum::<usize>();
+        state.events.append(&mut left);
+        state.events.sort_by_key(|queued| queued.event.micros);
+        Ok(())
     }
 
     /// True if a later [`take`](EventQueue::take) returns something, even without a further event.
@@ -149,16 +201,20 @@ impl EventQueue {
     }
 
     /// The waiting events, and one for those that were dropped.
-    pub(crate) fn take(&self) -> Vec<AuditEvent<String>> {
+    pub(crate) fn take(&self) -> Vec<QueuedEvent> {
         let mut state = self.state.lock();
         let mut events = std::mem::take(&mut state.events);
         state.bytes = 0;
-        if let Some((_, micros)) = state.dropped.since.filter(|(since, _)| since.elapsed() >= GAPS_EVERY) {
+        if let Some((since, micros)) = state.dropped.since
+            && since.elapsed() >= GAPS_EVERY
+        {
             let Dropped { changes, failures, .. } = std::mem::take(&mut state.dropped);
-            // The search finds the gap's whole time from its length.
+            // The event has the time of the gap's end. Its result has the gap's length too, so that
+            // a search can work out when the gap began.
             let end = state.next_micros();
             let result = format!("{changes} {failures} {}", end.saturating_sub(micros));
-            events.push(AuditEvent { micros: end, action: GAP.to_owned(), result, ..AuditEvent::default() });
+            let event = AuditEvent { micros: end, action: GAP.to_owned(), result, ..AuditEvent::default() };
+            events.push(QueuedEvent { event, copy: None });
         }
         events
     }
@@ -185,7 +241,7 @@ mod tests {
         let queue = EventQueue::default();
         (0..50_000).for_each(|_| queue.push(event("ACCESS_DENIED", "a")));
         queue.push(event("ok", "b"));
-        let events = queue.take();
+        let events: Vec<_> = queue.take().into_iter().map(|queued| queued.event).collect();
         assert!(events.len() < 5000 && events.iter().any(|event| event.path == "b"));
         assert!(events.is_sorted_by(|one, next| one.micros < next.micros));
     }

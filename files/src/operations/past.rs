@@ -31,7 +31,7 @@ pub(crate) struct StoredVersion {
     /// The path that it had before a deletion.
     original: SmbPath,
     bin: Option<Name>,
-    /// None for a special file.
+    /// The kind is None for a special file.
     kind: Option<Kind>,
     stat: Stat,
     /// The entry that has its original path today.
@@ -58,7 +58,8 @@ impl Share {
         let mut spec = ShareSpec::from(own.config.clone());
         spec.config.early_answers = false;
         spec.permissions = own.permissions;
-        spec.recycle = own.recycle.as_ref().map(|bins| Recycling { retention: bins.retention, except: Vec::new() });
+        spec.recycle =
+            own.recycle.as_ref().map(|bins| Recycling { retention: bins.retention, except: Vec::new(), is_required: true });
         spec.unix = UnixRules { lists_only: own.unix.lists_only, show_dot_files: own.unix.show_dot_files, ..UnixRules::default() };
         Arc::new(self.beside(Arc::new(Registration::new(spec)), View::of_handles(top)))
     }

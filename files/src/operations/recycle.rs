@@ -9,6 +9,7 @@ use identity::Token;
 use policy::BINS;
 use storage::{ChangedFolders, Handle, Kind, Link, Name, Pattern, Permit, SmbPath, ToBin, numbered};
 
+pub(crate) use self::renames::cannot_keep;
 use super::Caller;
 use crate::base::notify::Changes;
 use crate::base::{AccessMask, Cost, Error, Event, Result};

@@ -3,6 +3,8 @@
 mod search;
 mod store;
 
+use std::path::PathBuf;
+
 use policy::ShareSpec;
 
 use super::Shares;
@@ -21,6 +23,14 @@ pub struct Author<'a> {
 }
 
 impl Shares {
+    /// Names the local folder in which events outlive a killed process. It has to come before the
+    /// shares are served.
+    #[must_use]
+    pub fn with_audit_spool(mut self, folder: PathBuf) -> Shares {
+        self.audit_spool = Some(folder);
+        self
+    }
+
     /// Logs and stores an action, as far as the share's keys ask for that. `result` is `ok`, or
     /// the client's status.
     pub fn audit(&self, spec: &ShareSpec, audited: &Audited, author: Author<'_>, result: &str) {
@@ -31,13 +41,17 @@ impl Shares {
             let share = spec.name.as_str();
             tracing::info!(target: AUDIT_TARGET, action, user, address, share, home, path = path.as_str(), to = to.as_deref(), result);
         }
-        // A client that only reads should cause no write.
+        // The share stores no successful connect, because a client that only reads would then
+        // cause writes to the storage.
         let is_connect = *action == "connect";
         if spec.audit_keep.is_none() || is_connect && result == "ok" {
             return;
         }
         let Some(slot) = self.with_id(spec.share.get()) else { return };
-        let top = home.filter(|_| !is_connect).map_or_else(|| spec.fixed_top().join("\\"), str::to_owned);
+        let top = match home {
+            Some(home) if !is_connect => home.to_owned(),
+            Some(_) | None => spec.fixed_top().join("\\"),
+        };
         let in_volume =
             |path: &str| if top.is_empty() || path.is_empty() { [&top, path].concat() } else { format!("{top}\\{path}") };
         slot.registration.events.push(AuditEvent {

@@ -53,6 +53,8 @@ pub struct Shares {
     pub(super) device_checks: Mutex<BTreeMap<u64, Instant>>,
     /// Held during a regular scan, so that the node scans one share at a time.
     pub(super) scan_turn: tokio::sync::Mutex<()>,
+    /// See [`Shares::with_audit_spool`].
+    pub(super) audit_spool: Option<PathBuf>,
 }
 
 /// What the shares know once their node runs.

@@ -22,7 +22,8 @@ use crate::share::scan::nameless;
 /// The node looks so often whether a scan is due. The first look spares a node that has just
 /// started.
 const LOOK_EVERY: Duration = Duration::from_secs(600);
-/// A scan serves for this time, and for at least so many times as long as it took.
+/// The next scan is due after this time. After a slow scan, the node waits longer: the factor times
+/// the time that the scan took.
 const SCAN_SERVES_SECONDS: u64 = 3600;
 const SCAN_SERVES_FACTOR: u64 = 20;
 /// The pause between two looks at the quotas, and its least multiple of the time that a look took.
@@ -62,7 +63,10 @@ impl Shares {
         if starts {
             slot.scanning.is_wanted.send_replace(true);
         }
-        let problem = problem.filter(|_| !starts).map(|error| error.to_string()).unwrap_or_default();
+        let problem = match problem {
+            Some(error) if !starts => error.to_string(),
+            Some(_) | None => String::new(),
+        };
         Ok(pb::ReadSpaceUseResponse { scan, is_scanning: was_scanning || starts, problem })
     }
 

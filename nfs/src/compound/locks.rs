@@ -16,7 +16,7 @@ use crate::xdr::Writer;
 
 const LOCK_TRIES_MAX: usize = 3;
 
-fn lock_of(Range { exclusive, offset, length }: Range) -> Result<RangeLock> {
+pub(super) fn lock_of(Range { exclusive, offset, length }: Range) -> Result<RangeLock> {
     let length = if length == u64::MAX { u64::MAX - offset } else { length };
     Status::INVAL.when(length == 0 || offset.checked_add(length).is_none())?;
     Ok(RangeLock { range: ByteRange::new(offset, length), exclusive })

@@ -73,6 +73,11 @@ impl Compound {
                 let handle = FileHandle::decode(&bytes)?;
                 self.current = Some(Current { handle, ..ROOT });
                 if let Some(share) = handle.share() {
+                    if let Some(forgotten) = self.purpose.forgotten
+                        && self.life.shares.with_id(share).is_none()
+                    {
+                        Box::pin(self.release_on_removed_share(caller, forgotten)).await?;
+                    }
                     self.enter_share(share).await?;
                 }
             }

@@ -8,6 +8,7 @@ use files::{AccessMask, Caller, NfsSecurity};
 
 use super::Compound;
 use super::places::Export;
+use super::removed_share::Forgotten;
 use crate::attributes::ACL;
 use crate::client::Client;
 use crate::credential::Credential;
@@ -36,6 +37,8 @@ pub(super) struct Purpose {
     next_op_checks_level: bool,
     /// The state that the COMPOUND gives up.
     released: Option<StateId>,
+    /// The open, delegation or lock that the client regards as released, even if the PUTFH fails.
+    pub(super) forgotten: Option<Forgotten>,
 }
 
 impl Purpose {
@@ -50,7 +53,8 @@ impl Purpose {
             op = next(&mut rest);
         }
         let cleanup = op.filter(|op| CLEANUP.contains(op)).and_then(|op| Operation::decode(op, &mut rest).ok());
-        Purpose { next_op_checks_level, released: cleanup.as_ref().and_then(released_by) }
+        let cleanup = cleanup.as_ref();
+        Purpose { next_op_checks_level, released: cleanup.and_then(released_by), forgotten: cleanup.and_then(Forgotten::by) }
     }
 }
 

@@ -70,7 +70,11 @@ pub(super) fn read(share: &Record, catalog: &impl Records, spec: &mut ShareSpec)
     (spec.hide_unreadable, spec.delete_vetoed) = (share.flag(key::HIDE_UNREADABLE), share.flag(key::DELETE_VETOED));
     let patterns = |key: &Key| share.list(key).iter().filter_map(|pattern| Pattern::parse(pattern).ok()).collect();
     spec.veto = patterns(key::VETO);
-    spec.recycle = Retained::Bins.for_files(share).map(|retention| Recycling { retention, except: patterns(key::RECYCLE_EXCEPT) });
+    spec.recycle = Retained::Bins.for_files(share).map(|retention| Recycling {
+        retention,
+        except: patterns(key::RECYCLE_EXCEPT),
+        is_required: false,
+    });
     spec.audit_keep = Retained::Events.for_files(share);
     (spec.make_folders, spec.acl_attribute) = (share.flag(key::MAKE_FOLDERS), share.text(key::ACL_ATTRIBUTE).map(str::to_owned));
     spec.unix.guest_only = share.flag(key::GUEST_ONLY);

@@ -49,7 +49,7 @@ pub(super) fn read(config: &Config) -> Result<Option<smb::Config>, Failure> {
 /// Makes the front end's shares and pool, and lets the node's services show them.
 pub(super) fn served(front: Option<&smb::Config>, config: &Config, options: &mut ServeOptions) -> Option<Served> {
     let (front, wanted, files_count) = (front?, config.smb.as_ref()?, !catalog_files::files_imported(&config.data));
-    let shares = Arc::new(Shares::new(&front.shares));
+    let shares = Arc::new(Shares::new(&front.shares).with_audit_spool(config.data.join("audit")));
     shares.replace(if files_count { file_specs(config) } else { Vec::new() });
     let addresses = if files_count { wanted.addresses.clone() } else { Vec::new() };
     let pool = Arc::new(Pool::new(addresses, wanted.server, options.readiness.watch()));

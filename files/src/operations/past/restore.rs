@@ -1,6 +1,6 @@
 //! Copies a version back into its share.
 //!
-//! Each step is an operation of a client, so leases break and open files are respected. A copy gets
+//! Each call is an operation of a client, so leases break and open files are respected. A copy gets
 //! its name only once it is whole and on the disk. The version itself stays.
 
 mod entry;
@@ -16,7 +16,7 @@ use policy::ShareSpec;
 use rpc::proto::v1 as pb;
 use storage::{Kind, Name, SmbPath, with_remark};
 
-use self::entry::{Present, Step};
+use self::entry::{Item, Present};
 use super::search::for_operators;
 use super::{StoredVersion, bins_in, node_token};
 use crate::base::{Cost, Error};
@@ -75,7 +75,7 @@ pub enum NotRestored {
     /// The wanted version may be in the part that the search has missed.
     #[error("{0}")]
     Unsearched(String),
-    /// A step after the rename has failed.
+    /// A call after the rename has failed.
     #[error("it has its name, but the storage or the cluster has not confirmed that: {0}")]
     Unconfirmed(Error),
     /// A file would have to replace a folder, or the other way round.
@@ -127,10 +127,6 @@ struct Restore<'a> {
     session: SessionId,
     version: &'a StoredVersion,
     order: RestoreOrder<'a>,
-    /// Set after a failure that each further file would meet too.
-    has_ended: AtomicBool,
-    /// Set while the copies go into a folder that gets its name, and its event, at the end.
-    is_in_unfinished: AtomicBool,
 }
 
 /// Copies a version back.
@@ -153,18 +149,7 @@ pub(crate) async fn restore(
     };
     let neighbours = service.settings.on_volume(share.volume.id(), |_| true);
     let session = service.own_session().await.map_err(Error::from)?;
-    let restore = Restore {
-        named: share,
-        today,
-        source,
-        neighbours,
-        service,
-        session,
-        version,
-        order,
-        has_ended: false.into(),
-        is_in_unfinished: false.into(),
-    };
+    let restore = Restore { named: share, today, source, neighbours, service, session, version, order };
     let mut report = pb::RestoreFileResponse { version: Some(version.describe(&share.config())), ..Default::default() };
     let path = restore.run(&mut report).await?;
     Ok(pb::RestoreFileResponse { path: restore.shown(&path), ..report })
@@ -183,38 +168,45 @@ impl Restore<'_> {
     /// Returns the path that the version has got.
     async fn run(&self, report: &mut pb::RestoreFileResponse) -> Result<SmbPath> {
         let StoredVersion { stored, original, kind, .. } = self.version;
-        // A refusal must leave no folder behind.
-        let mut step = Step { stored: stored.clone(), original: original.clone(), folder: SmbPath::default(), is_exact: false };
-        self.read_version(&step).await?;
-        step.folder = self.provide_parents().await?;
-        let present = self.present_entry(&step).await?;
+        let mut item = Item {
+            stored: stored.clone(),
+            original: original.clone(),
+            folder: SmbPath::default(),
+            is_exact: false,
+            is_audited: true,
+        };
+        // The version is checked before its parents are made, so that a refusal leaves no folder.
+        self.read_version(&item).await?;
+        item.folder = self.provide_parents().await?;
+        let present = self.present_entry(&item).await?;
         if *kind != Some(Kind::Directory) {
-            let (path, bytes) = self.restore_entry(&step).await?;
+            let (path, bytes) = self.restore_entry(&item).await?;
             (report.files, report.bytes) = (1, bytes);
             return Ok(path);
         }
 
-        let name = &step.name()?.clone();
+        let name = &item.name()?.clone();
         let target = match present {
             Some(Present { path, kind: Some(Kind::Directory), .. }) if self.order.replaces => path,
             Some(_) if self.order.replaces => return Err(NotRestored::OtherKind(name.to_string())),
             Some(_) | None => {
-                // No client could reach a folder beside a user's home.
-                if let Some(home) = present.filter(|present| self.named.config().may_have_top(present.path.names())) {
-                    step.folder = home.path;
+                // No client could reach a copy beside a user's home, so the copy of a home goes
+                // into that home.
+                if let Some(home) = present
+                    && self.named.config().may_have_top(home.path.names())
+                {
+                    item.folder = home.path;
                 }
-                let unfinished = step.folder.join(&with_remark(name, &format!("unfinished restore {}", rand::random::<u16>()))?);
-                self.make_folder(&step, &unfinished).await?;
+                let unfinished = item.folder.join(&with_remark(name, &format!("unfinished restore {}", rand::random::<u16>()))?);
+                self.make_folder(&item, &unfinished).await?;
                 let filled = async {
-                    self.is_in_unfinished.store(true, Ordering::Relaxed);
-                    self.fill(&step, &unfinished, true, report).await?;
-                    self.is_in_unfinished.store(false, Ordering::Relaxed);
-                    self.name_folder(&step, &unfinished).await
+                    self.fill(&Item { is_audited: false, ..item.clone() }, &unfinished, true, report).await?;
+                    self.name_folder(&item, &unfinished).await
                 };
                 return filled.await.map_err(|cause| self.unfinished(&unfinished, cause));
             }
         };
-        self.fill(&step, &target, false, report).await.map_err(|cause| self.unfinished(&target, cause))?;
+        self.fill(&item, &target, false, report).await.map_err(|cause| self.unfinished(&target, cause))?;
         Ok(target)
     }
 
@@ -227,13 +219,15 @@ impl Restore<'_> {
         let (stored, original) = (self.version.stored.names(), self.version.original.names());
         let mut folder = SmbPath::default();
         for depth in 1..original.len() {
-            // The folders in a bin stand for those below its share's top.
+            // A path in a bin has two more names than the original, `.recycle` and the user's. So
+            // each folder below the share's top lies two levels deeper in the stored path.
             let is_in_bin = bins_in(stored, &self.neighbours).is_some_and(|bins| depth > bins);
             let stored = SmbPath::default().below(&stored[..if is_in_bin { depth + 2 } else { depth }]);
-            let step = Step { stored, original: SmbPath::default().below(&original[..depth]), folder, is_exact: false };
-            let (path, is_new) = self.provide_folder(&step).await?;
+            let item =
+                Item { stored, original: SmbPath::default().below(&original[..depth]), folder, is_exact: false, is_audited: true };
+            let (path, is_new) = self.provide_folder(&item).await?;
             if is_new {
-                self.copy_metadata_of_folder(&step, &path).await?;
+                self.copy_metadata_of_folder(&item, &path).await?;
             }
             folder = path;
         }
@@ -241,51 +235,52 @@ impl Restore<'_> {
     }
 
     /// Returns the folder's path, and true if this call has made it.
-    async fn provide_folder(&self, step: &Step) -> Result<(SmbPath, bool)> {
-        match self.present_entry(step).await? {
+    async fn provide_folder(&self, item: &Item) -> Result<(SmbPath, bool)> {
+        match self.present_entry(item).await? {
             Some(Present { path, kind: Some(Kind::Directory), .. }) => Ok((path, false)),
-            Some(_) => Err(NotRestored::OtherKind(step.name()?.to_string())),
+            Some(_) => Err(NotRestored::OtherKind(item.name()?.to_string())),
             None => {
-                let path = step.folder.join(step.name()?);
-                self.make_folder(step, &path).await.map(|()| (path, true))
+                let path = item.folder.join(item.name()?);
+                self.make_folder(item, &path).await.map(|()| (path, true))
             }
         }
     }
 
     /// Restores all that is in a folder. It goes on after the failure of a single entry.
-    async fn fill(&self, top: &Step, target: &SmbPath, is_new: bool, report: &mut pb::RestoreFileResponse) -> Result<()> {
+    async fn fill(&self, top: &Item, target: &SmbPath, is_new: bool, report: &mut pb::RestoreFileResponse) -> Result<()> {
         // Users can nest folders deeply, so the walk does not recurse.
         let mut pending = vec![(top.clone(), target.clone(), is_new)];
         while let Some((folder, path, is_new)) = pending.pop() {
-            let steps = match self.steps_in(&folder, &path).await {
-                Ok(steps) => steps,
+            let items = match self.items_in(&folder, &path).await {
+                Ok(items) => items,
                 Err(cause) => {
                     self.leave_out(&folder, cause, report)?;
                     continue;
                 }
             };
-            let (subfolders, others): (Vec<_>, Vec<_>) = steps.into_iter().partition(|(_, is_folder)| *is_folder);
-            let restore = async |(step, _): (Step, bool)| (self.restore_entry(&step).await, step);
+            let (subfolders, others): (Vec<_>, Vec<_>) = items.into_iter().partition(|(_, is_folder)| *is_folder);
+            let restore = async |(item, _): (Item, bool)| (self.restore_entry(&item).await, item);
+            let has_ended = AtomicBool::new(false);
             let mut restored = stream::iter(others)
-                .take_while(|_| ready(!self.has_ended.load(Ordering::Relaxed)))
+                .take_while(|_| ready(!has_ended.load(Ordering::Relaxed)))
                 .map(restore)
                 .buffer_unordered(FILES_AT_ONCE);
             let mut end = Ok(());
             // A copy that is dropped would leave its open behind, so those under way finish.
-            while let Some((result, step)) = restored.next().await {
+            while let Some((result, item)) = restored.next().await {
                 match result {
                     Ok((_, bytes)) => (report.files, report.bytes) = (report.files + 1, report.bytes + bytes),
-                    Err(cause) => end = end.and(self.leave_out(&step, cause, report)),
+                    Err(cause) => end = end.and(self.leave_out(&item, cause, report)),
                 }
                 if end.is_err() {
-                    self.has_ended.store(true, Ordering::Relaxed);
+                    has_ended.store(true, Ordering::Relaxed);
                 }
             }
             end?;
-            for (step, _) in subfolders {
-                match self.provide_folder(&step).await {
-                    Ok((path, is_new)) => pending.push((step, path, is_new)),
-                    Err(cause) => self.leave_out(&step, cause, report)?,
+            for (item, _) in subfolders {
+                match self.provide_folder(&item).await {
+                    Ok((path, is_new)) => pending.push((item, path, is_new)),
+                    Err(cause) => self.leave_out(&item, cause, report)?,
                 }
             }
             // Each new entry has changed the folder's time.
@@ -297,21 +292,23 @@ impl Restore<'_> {
     }
 
     /// Notes the failure of one entry. Fails if the restore cannot go on.
-    fn leave_out(&self, step: &Step, cause: NotRestored, report: &mut pb::RestoreFileResponse) -> Result<()> {
+    fn leave_out(&self, item: &Item, cause: NotRestored, report: &mut pb::RestoreFileResponse) -> Result<()> {
         if cause.ends_restore() {
             return Err(cause);
         }
         report.left_out += 1;
         if report.problems.len() < PROBLEMS_MAX {
-            report.problems.push(format!("{}: {cause}", self.shown(&step.original)));
+            report.problems.push(format!("{}: {cause}", self.shown(&item.original)));
         }
         Ok(())
     }
 
-    /// The steps for the entries of a version's folder, each with true for a subfolder. Of several
+    /// The items for the entries of a version's folder, each with true for a subfolder. Of several
     /// files in a bin that had one name, the last deleted one counts.
-    async fn steps_in(&self, folder: &Step, target: &SmbPath) -> Result<Vec<(Step, bool)>> {
-        let (source, path, is_of_bin) = (Arc::clone(&self.source), self.in_source(&folder.stored)?, self.version.bin.is_some());
+    async fn items_in(&self, folder: &Item, target: &SmbPath) -> Result<Vec<(Item, bool)>> {
+        let source = Arc::clone(&self.source);
+        let path = self.in_source(&folder.stored)?;
+        let is_of_bin = self.version.bin.is_some();
         let list = move || {
             let folder = source.volume.tree_folder(&path)?.ok_or(storage::Error::NotFound)?;
             let mut by_former_name = BTreeMap::<Name, storage::TreeEntry>::new();
@@ -332,12 +329,15 @@ impl Restore<'_> {
         for name in entries.keys() {
             *spellings.entry(name.folded()).or_default() += 1;
         }
-        let step = |(former, entry): (Name, storage::TreeEntry)| {
+        let item = |(former, entry): (Name, storage::TreeEntry)| {
             let is_exact = spellings[&former.folded()] > 1;
             let (stored, original) = (folder.stored.join(&entry.name), folder.original.join(&former));
-            (Step { stored, original, folder: target.clone(), is_exact }, entry.kind == Some(Kind::Directory))
+            (
+                Item { stored, original, folder: target.clone(), is_exact, is_audited: folder.is_audited },
+                entry.kind == Some(Kind::Directory),
+            )
         };
-        Ok(entries.into_iter().map(step).filter(|(step, _)| bins_in(step.original.names(), &self.neighbours).is_none()).collect())
+        Ok(entries.into_iter().map(item).filter(|(item, _)| bins_in(item.original.names(), &self.neighbours).is_none()).collect())
     }
 
     fn in_source(&self, stored: &SmbPath) -> storage::Result<SmbPath> {

@@ -63,7 +63,8 @@ impl Comparison<'_> {
         let present = nearest.extra(Extra::SecurityDescriptor)?;
 
         if today.volume.is_unix() {
-            // The folders above a file protect it.
+            // With Unix permissions a user has to pass today's folders to reach the copy. So only
+            // an entry that has the same path today is compared.
             return Ok(levels_up == 0 && self.gives_more_in_unix(&config, &former, &present));
         }
         let former_acl = acl(&former, version.above(), version.kind());
@@ -78,7 +79,9 @@ impl Comparison<'_> {
         if former_acl.has_unix_rules() || file::has_default_acl(&former, version.above()) {
             return Ok(false);
         }
-        // A file may always have been more open than its folder. Only a snapshot can show that.
+        // A file may always have been more open than its folder, and that is no new right. So the
+        // check is needed only if the folder's ACL has been narrowed since. A snapshot has the
+        // folder's former ACL. A bin lacks it, so the folder then counts as narrowed.
         let has_narrowed = self.is_of_bin
             || version.above().len().checked_sub(levels_up).is_none_or(|depth| {
                 acl_gives_more(&acl(&version.above()[depth], &version.above()[..depth], Kind::Directory), &present_acl, false)
@@ -92,9 +95,11 @@ impl Comparison<'_> {
     fn gives_more_in_unix(&self, share: &ShareSpec, former: &[u8], present: &[u8]) -> bool {
         let [former, present] = [former, present].map(UnixRights::decode);
         let stored = |rights: &UnixRights| {
-            (share.unix.lists_only || !rights.is_cancelled)
-                .then(|| Descriptor::kept(&rights.descriptor))
-                .filter(Descriptor::has_list)
+            if rights.is_cancelled && !share.unix.lists_only {
+                return None;
+            }
+            let acl = Descriptor::kept(&rights.descriptor);
+            if acl.has_list() { Some(acl) } else { None }
         };
         let by_acl = |present| stored(&former).is_none_or(|former| acl_gives_more(&former, &present, !self.replaces));
         unix_rights_give_more(&former, &present, !self.replaces) || stored(&present).is_some_and(by_acl)

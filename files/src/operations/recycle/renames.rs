@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use policy::{BINS, ShareSpec, may_be_parent_of_bins};
+use policy::{BINS, ShareSpec, has_bins_in, may_be_parent_of_bins};
 use storage::{ChangedFolders, Handle, Kind, Name, Named, Object, Permit, Relocation, SmbPath, is_deletion_name, numbered};
 
 use super::{NAMES_MAX, put_into};
@@ -11,9 +11,8 @@ use crate::operations::Caller;
 use crate::operations::names::Entry;
 use crate::share::Share;
 
-/// True for the errors with which a file system says that it cannot keep a replaced file. The
-/// rename goes on then, because programs could not save otherwise.
-fn cannot_keep(error: storage::Error) -> bool {
+/// True for the errors with which a file system says that it cannot keep a replaced file.
+pub(crate) fn cannot_keep(error: storage::Error) -> bool {
     use storage::Error::{AccessDenied, DiskFull, NotSameDevice, Unsupported};
     matches!(error, AccessDenied | DiskFull | NotSameDevice | Unsupported)
 }
@@ -23,6 +22,32 @@ fn warn_of_final(path: &SmbPath, error: storage::Error) {
 }
 
 impl Share {
+    /// True if a rename goes on after this error, although the replaced file is then lost. Many
+    /// programs save by such a rename, so a bin without room would otherwise stop them from saving.
+    fn gives_up_replaced(&self, error: storage::Error) -> bool {
+        let is_required = self.config().recycle.as_ref().is_some_and(|bins| bins.is_required);
+        cannot_keep(error) && !is_required
+    }
+
+    /// Removes the mark of a deletion from a file that a client renames or links into a bin. A
+    /// restore trusts a marked file, and takes its path in the bin for its former path. A client
+    /// could otherwise choose any place in the share for the restored copy.
+    pub(crate) async fn unmark_if_put_into_bin(
+        self: &Arc<Self>,
+        caller: &mut Caller<'_>,
+        entry: &Entry,
+        planned: &Relocation,
+    ) -> Result<()> {
+        if let Entry::File(handle) = entry
+            && handle.kind() == Kind::File
+            && planned.to.path.parent().is_some_and(|folder| has_bins_in(&folder))
+        {
+            let handle = Arc::clone(handle);
+            Box::pin(caller.run(self, Cost::Long, move || handle.mark_for_bin(None))).await?;
+        }
+        Ok(())
+    }
+
     /// Refuses to move the bins. Notes the name of a file that its client renames in order to
     /// delete it.
     pub(crate) async fn prepare_rename_for_bins(
@@ -85,7 +110,7 @@ impl Share {
             Object::File(_) | Object::Special(_) => return Ok(None),
         };
         match self.mark_for_bin(caller, &replaced).await {
-            Err(Error::File(error)) if cannot_keep(error) => {
+            Err(Error::File(error)) if self.gives_up_replaced(error) => {
                 warn_of_final(&planned.to.path, error);
                 Ok(None)
             }
@@ -104,7 +129,7 @@ impl Share {
         let Some(file) = replaced else { return change() };
         let Some(bin) = file.marked_bin()? else { return change() };
         let (in_bin, link) = match put_into(&bin, file, &Named::File(file).link(), true, permit) {
-            Err(error) if cannot_keep(error) => {
+            Err(error) if self.gives_up_replaced(error) => {
                 warn_of_final(&file.path(), error);
                 return change();
             }

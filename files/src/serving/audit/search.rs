@@ -73,7 +73,7 @@ impl Filter {
             share: (config.name.clone(), config.fixed_top().len()),
             times: request.since_micros.max(expired_before)..before,
             actions: actions_in(&request.action)?,
-            user: (!user.is_empty()).then(|| in_any_case(&user_pattern(user))).transpose()?,
+            user: if user.is_empty() { None } else { Some(in_any_case(&user_pattern(user))?) },
             path: if names.is_empty() { None } else { Some((names.join("\\"), in_any_case(&below)?)) },
             words: Words::of(&request.text)?,
             page_size: if request.page_size == 0 { PAGE_EVENTS_MAX } else { PAGE_EVENTS_MAX.min(request.page_size as usize) },
@@ -83,7 +83,8 @@ impl Filter {
     fn matches(&self, event: &AuditEvent<&str>) -> bool {
         let is_wanted = |own: &str| {
             let is_at = |(path, below): &(String, Regex)| {
-                // A file also goes and comes with a folder above it.
+                // The rename or the restore of a folder also affects each file below it, so such
+                // an event matches the paths of those files.
                 below.is_match(own) || matches!(event.action, "rename" | "restore") && is_at_or_below(own, path)
             };
             self.path.as_ref().is_none_or(is_at) && self.words.are_in(own)
@@ -161,8 +162,8 @@ impl Shares {
     /// older ones.
     pub fn cut_to_page(events: &mut Vec<pb::AuditEvent>, page_size: usize) -> bool {
         events.sort_by(|one, other| (other.unix_micros, &one.node, &one.share).cmp(&(one.unix_micros, &other.node, &other.share)));
-        // A file that is just being finished is there twice.
-        events.dedup();
+        // An event is there twice after a kill, and while its file is being finished.
+        events.dedup_by(|one, other| (one.unix_micros, &one.node, &one.share) == (other.unix_micros, &other.node, &other.share));
         let Some(oldest) = events.get(page_size.saturating_sub(1)).map(|event| event.unix_micros) else { return false };
         let count = events.len();
         events.retain(|event| event.unix_micros >= oldest);
@@ -192,8 +193,9 @@ impl Shares {
         let lasts: Vec<u64> = files.iter().map(storage::EventFile::last).collect();
 
         let search = |file| {
-            // Each thread gets a clone, because a pattern's cache is quick only for one thread.
-            let (volume, filter) = (share.volume.clone(), filter.clone());
+            let volume = share.volume.clone();
+            // Threads that share a regex compete for its cache, so each thread gets its own filter.
+            let filter = filter.clone();
             share.run(Cost::Long, move || Ok(filter.search(&volume.read_events(file)?)))
         };
         let mut searched = stream::iter(files).map(search).buffered(FILES_AT_ONCE);

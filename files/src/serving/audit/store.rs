@@ -4,6 +4,7 @@
 //! again after a failure. The search shows equal lines once.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use identity::unix::UnixId;
@@ -13,12 +14,13 @@ use storage::EventFile;
 use tokio::time::{sleep, timeout};
 
 use crate::base::Cost;
-use crate::base::event_queue::{AuditEvent, WAITING_BYTES_MAX, now_micros};
+use crate::base::event_queue::{AuditEvent, QueuedEvent, WAITING_BYTES_MAX, now_micros};
+use crate::base::event_spool::{Spool, SpoolFile};
 use crate::base::registration::Concern;
 use crate::serving::{Shares, Slot};
 use crate::share::Share;
 
-/// The pause between two writes. A killed process loses the events of this time.
+/// The pause between two writes. Other nodes see an event after it.
 const WRITE_PAUSE: Duration = Duration::from_millis(5);
 /// The pause between two syncs, and after a failure. A power cut loses the events of this time.
 const SYNC_PAUSE: Duration = Duration::from_secs(1);
@@ -32,15 +34,22 @@ const EXPIRE_EVERY: Duration = Duration::from_secs(3600);
 #[derive(Default)]
 struct Writer {
     file: Option<PresentFile>,
-    /// The lines that may not be on the disk, with their times.
-    unsynced: VecDeque<(u64, String)>,
+    /// The lines that may not be on the disk.
+    unsynced: VecDeque<Line>,
     unsynced_bytes: usize,
-    /// The number of those that are in the file.
+    /// The number of lines at the front of `unsynced` that the present file already has.
     written: usize,
     /// The time of the first write since the last sync, and the share's write generation then.
     written_since: Option<(Instant, u64)>,
-    /// The file may end within a line.
+    /// A write has failed or may be lost, and may have left half a line. The next write therefore
+    /// begins with a line end.
     has_failed: bool,
+}
+
+struct Line {
+    micros: u64,
+    text: String,
+    copy: Option<Arc<SpoolFile>>,
 }
 
 #[derive(Clone, Copy)]
@@ -53,9 +62,11 @@ struct PresentFile {
 impl Writer {
     /// Appends the next lines, and syncs or finishes the file if that is due.
     async fn step(&mut self, share: &Share) -> storage::Result<()> {
-        let Some((first, _)) = self.unsynced.front() else { return Ok(()) };
+        let Some(Line { micros: first, .. }) = self.unsynced.front() else { return Ok(()) };
         let mut file = *self.file.get_or_insert_with(|| PresentFile { name: EventFile::new(*first), bytes: 0, last: *first });
         let generation = share.write_generation();
+        // A new generation means that the storage may have lost unsynced writes, so the node writes
+        // those lines again.
         if self.written_since.is_some_and(|(_, before)| before != generation) {
             self.begin_again();
         }
@@ -63,12 +74,12 @@ impl Writer {
 
         let mut lines = if self.has_failed { "\n".to_owned() } else { String::new() };
         let mut written = self.written;
-        for (micros, line) in self.unsynced.range(self.written..) {
+        for Line { micros, text, .. } in self.unsynced.range(self.written..) {
             if file.bytes >= FILE_BYTES || !(file.name.first..=file.name.last()).contains(micros) {
                 break;
             }
-            lines.push_str(line);
-            file.bytes += line.len();
+            lines.push_str(text);
+            file.bytes += text.len();
             file.last = file.last.max(*micros);
             written += 1;
         }
@@ -86,17 +97,28 @@ impl Writer {
         self.written = written;
         self.has_failed = false;
         if syncs {
-            self.unsynced_bytes -= self.unsynced.drain(..written).map(|(_, line)| line.len()).sum::<usize>();
-            self.written = 0;
-            self.written_since = None;
+            self.forget(written);
         }
         if is_full {
-            // After a failure the file stays as it is, and a search reads it all the same.
+            // The writer leaves this file even if the compression fails, because a search reads an
+            // uncompressed file too.
             self.file = None;
             let volume = share.volume.clone();
             share.run(Cost::Long, move || volume.finish_events(file.name, file.last)).await?;
         }
         Ok(())
+    }
+
+    /// Forgets the oldest lines, and their local copies.
+    fn forget(&mut self, count: usize) {
+        for line in self.unsynced.drain(..count) {
+            self.unsynced_bytes -= line.text.len();
+            if let Some(copy) = line.copy {
+                copy.release();
+            }
+        }
+        self.written = 0;
+        self.written_since = None;
     }
 
     fn begin_again(&mut self) {
@@ -110,6 +132,11 @@ impl Shares {
     /// Stores the share's events, until it is dropped.
     pub(in crate::serving) async fn store_events(&self, slot: &Slot) {
         let queue = &slot.registration.events;
+        if let Some(folder) = &self.audit_spool
+            && let Err(error) = queue.attach(Spool::new(folder, &slot.config())).await
+        {
+            tracing::warn!(folder = %folder.display(), %error, "cannot read the audit events from before the node's start; its next start tries again");
+        }
         let mut writer = Writer::default();
         loop {
             if writer.unsynced.is_empty() && !queue.has_more() {
@@ -117,15 +144,17 @@ impl Shares {
             }
             let share = slot.await_working().await;
             if writer.unsynced_bytes < WAITING_BYTES_MAX {
-                let events = self.completed(queue.take(), &share.config().name).await;
-                for event in events.iter().filter(|_| !share.volume.is_read_only()) {
-                    let line = event.line();
-                    writer.unsynced_bytes += line.len();
-                    writer.unsynced.push_back((event.micros, line));
+                for QueuedEvent { event, copy } in self.completed(queue.take(), &share.config().name).await {
+                    let text = event.line();
+                    writer.unsynced_bytes += text.len();
+                    writer.unsynced.push_back(Line { micros: event.micros, text, copy });
                 }
             }
+            if share.volume.is_read_only() {
+                writer.forget(writer.unsynced.len());
+            }
             let failure = writer.step(&share).await.err();
-            let warning = |error| format!("the node cannot store its audit log, and keeps the last events in memory: {error}");
+            let warning = |error| format!("the node cannot store its audit log, and keeps the last events itself: {error}");
             share.warn(Concern::Audit, failure.map(warning));
             drop(share);
             sleep(if failure.is_some() { SYNC_PAUSE } else { WRITE_PAUSE }).await;
@@ -135,15 +164,15 @@ impl Shares {
         }
     }
 
-    /// Adds the node, the share, and the name of each uid. A uid may belong to another user by the
-    /// time of a search.
-    async fn completed(&self, mut events: Vec<AuditEvent<String>>, share: &str) -> Vec<AuditEvent<String>> {
+    /// Adds the node, the share, and the name of each uid to the events. The node looks the names
+    /// up now, because a uid may belong to another user by the time of a search.
+    async fn completed(&self, mut events: Vec<QueuedEvent>, share: &str) -> Vec<QueuedEvent> {
         let Some(running) = self.running.get() else { return events };
         let uid_of = |event: &AuditEvent<String>| event.user.strip_prefix("uid ")?.parse().ok();
-        let uids: BTreeSet<u32> = events.iter().filter_map(uid_of).collect();
+        let uids: BTreeSet<u32> = events.iter().filter_map(|queued| uid_of(&queued.event)).collect();
         let sids = uids.into_iter().map(|uid| UnixId::User(uid).sid()).collect();
         let names = timeout(NAMES_WITHIN, running.ids.names_of(sids)).await.unwrap_or_default();
-        for event in &mut events {
+        for QueuedEvent { event, .. } in &mut events {
             if let Some(name) = uid_of(event).and_then(|uid| names.get(&UnixId::User(uid).sid())) {
                 event.user = format!("{name} ({})", event.user);
             }

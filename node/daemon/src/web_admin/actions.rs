@@ -279,7 +279,8 @@ async fn reset_password(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Sta
     let request = pb::ChangeWithPlanRequest { asks_first: false, ..changes::request(form, Some(change), 0) };
     let options = ChangeOptions { premise: Some(Premise::OrdinaryUser(name.to_owned())), ..ChangeOptions::default() };
     let mut response = Box::pin(visit.site.node().change_audited(request, options)).await?;
-    // "Nothing differs" would tell it too.
+    // The message "Nothing differs" would also reveal that a guess equals the present password. So
+    // the result always counts as a change.
     response.outcome.get_or_insert_default().differences_count = 1;
     Ok(Outcome::Done(result_of(&response, format!("Set the password of {}. {SESSIONS_STAY}", quoted(name)))))
 }

@@ -57,7 +57,7 @@ async fn results(visit: &Visit<'_>) -> Result<Markup, Status> {
     let mut request = pb::SearchAuditRequest { page_size: EVENTS_PER_PAGE, ..request_in(visit.query)? };
     request.before_micros = visit.query.get("before").parse().unwrap_or(request.before_micros);
     let page = visit.site.node().search_audit(request).await?;
-    let older = page.events.last().filter(|_| page.more).map(|oldest| oldest.unix_micros.to_string());
+    let older = if page.more { page.events.last().map(|oldest| oldest.unix_micros.to_string()) } else { None };
     let row = |event: Event| {
         let mut row = cells(&event.row());
         row.push(html! { @if event.is_deletion() { (link(&url("/restore", &[("path", &event.path)]), "Versions")) } });

@@ -68,6 +68,7 @@ impl Kept {
 
     /// The message, and the form if it was not carried out.
     pub(super) fn into_parts(self) -> (Markup, Option<Fields>) {
-        (PreEscaped(self.message), (!self.typed.is_empty()).then(|| Fields::of(self.typed)))
+        let refused = if self.typed.is_empty() { None } else { Some(Fields::of(self.typed)) };
+        (PreEscaped(self.message), refused)
     }
 }

@@ -1,0 +1,49 @@
+//! Releases state on a share that has been removed.
+//!
+//! On a removed share, the PUTFH before a CLOSE, LOCKU or DELEGRETURN fails, so that operation does
+//! not run. The client forgets its state all the same, and never asks again. So the node releases
+//! the state during the PUTFH, or else a lock would block other clients once the share is back.
+
+use files::Caller;
+
+use super::Compound;
+use super::locks::lock_of;
+use crate::decode::{OnFile, Operation, Range};
+use crate::state::StateId;
+use crate::status::Result;
+
+/// What a client gives up.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Forgotten {
+    OpenOrDelegation(StateId),
+    Lock(StateId, Range),
+}
+
+impl Forgotten {
+    pub(super) fn by(operation: &Operation) -> Option<Forgotten> {
+        match operation {
+            Operation::File(OnFile::Close(state) | OnFile::ReturnDelegation(state)) => Some(Forgotten::OpenOrDelegation(*state)),
+            Operation::File(OnFile::Unlock { state, range }) => Some(Forgotten::Lock(*state, *range)),
+            _ => None,
+        }
+    }
+}
+
+impl Compound {
+    pub(super) async fn release_on_removed_share(&self, caller: &mut Caller<'_>, forgotten: Forgotten) -> Result<()> {
+        let client = self.client()?;
+        match forgotten {
+            Forgotten::OpenOrDelegation(id) => {
+                self.life.revoke(&client, |part| part.other == id.other).await;
+                // `revoke` notes the state as lost, so that the client is told. This client has
+                // given the state up itself, so the note goes.
+                client.states.lock().lost.remove(&id.other);
+            }
+            Forgotten::Lock(id, range) => {
+                let Ok(file) = client.states.lock().file_of(id) else { return Ok(()) };
+                caller.unlock_range(file, client.owner(id.lock_owner()), lock_of(range)?.range).await?;
+            }
+        }
+        Ok(())
+    }
+}
