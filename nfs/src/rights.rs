@@ -59,7 +59,7 @@ impl Life {
     /// None while the share is not served, or the host cannot look the user up. The client's
     /// requests wait then too.
     async fn present_user(&self, client: &Client, share: u64, credential: &Arc<Credential>) -> Option<PresentUser> {
-        let share = self.view_for(&self.shares.with_id(share)?.served_now()?, credential)?;
+        let share = self.view_for(&self.shares.with_id(share)?.served().await?, credential)?;
         let token = credential.token_on(&share, client.address()).await.ok()?;
         Some(PresentUser { credential: Arc::clone(credential), share, token })
     }

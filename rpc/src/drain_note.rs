@@ -19,6 +19,11 @@ fn write(data: &Path) -> io::Result<()> {
     File::open(data)?.sync_all()
 }
 
+/// A Resume would not remove a note of which the node does not know.
+fn write_or_leave_none(data: &Path) -> io::Result<()> {
+    write(data).or_else(|error| remove(data).and(Err(error)))
+}
+
 fn remove(data: &Path) -> io::Result<()> {
     match fs::remove_file(data.join(NAME)) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
@@ -52,7 +57,8 @@ impl ServeOptions {
         }
         let node = self.node;
         let data = self.data.clone().ok_or_else(|| Status::failed_precondition(format!("{node} has no data folder")))?;
-        let noted = tokio::task::spawn_blocking(move || if until_resume { write(&data) } else { remove(&data) }).await;
+        let noted =
+            tokio::task::spawn_blocking(move || if until_resume { write_or_leave_none(&data) } else { remove(&data) }).await;
         noted.unwrap_or_else(|error| Err(error.into())).map_err(|error| {
             Status::failed_precondition(format!("{node} cannot change the file '{NAME}' in its data folder: {error}"))
         })?;

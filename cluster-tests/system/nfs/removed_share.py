@@ -33,8 +33,8 @@ def check_a_lock_outlasts_the_removal() -> None:
             until("the address has moved", lambda: set(holders(V4)) - {node})
             outlast_a_lease()
 
-    def add_again() -> None:
-        cluster.do("share", "add", "data", "--path", host, NETWORK, "nfs_root_squash=false", "nfs3=true")
+    def add_again(*keys: str) -> None:
+        cluster.do("share", "add", "data", "--path", host, NETWORK, "nfs_root_squash=false", "nfs3=true", *keys)
         cluster.settle()
 
     with exporting(f'addresses = ["{V4}/24 on eth0"]') as cluster, booted() as linux:
@@ -72,3 +72,9 @@ def check_a_lock_outlasts_the_removal() -> None:
             linux.error(guest_calls.unlock, descriptors[name])
         add_again()
         equal([rival_locks(name) for name in ("nfs3", "nfs-closed", "nfs-unlocked", "nfs4.2")], [OK, OK, OK, LOCK_NOT_GRANTED])
+
+        # A lock ends if the share comes back without its holder.
+        linux.call(guest_calls.write, descriptors["nfs4.2"], b"last")
+        cluster.do("share", "remove", "data")
+        add_again("allow=alice")
+        until("the lock has ended", lambda: rival_locks("nfs4.2") == OK)

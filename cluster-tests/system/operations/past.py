@@ -78,6 +78,25 @@ def tasks(permissions: str) -> None:
         delete(alice, "own/offer")
         equal(alice.change_name(".recycle/alice/own/offer", ".recycle/alice/planted"), "OK")
         cluster.fails("by hand", "file", "restore", "data/planted")
+        alice.put("own/linked")
+        os.link(top / "own/linked", top / ".recycle/alice/linked")
+        delete(alice, "own/linked")
+        cluster.fails("by hand", "file", "restore", "data/linked")
+
+    def a_file_gets_no_more_open_folder_and_no_setuid_bit() -> None:
+        if permissions != "unix":
+            return
+        past = snapshots / "2022.01.01-00.00.00"
+        put(past / "hr/pay").chmod(0o644)
+        put(past / "tool").chmod(0o4755)
+        past.chmod(top.stat().st_mode)
+        (past / "hr").chmod(0o700)
+        bob.make_folder("hr")
+        cluster.fails("whom its former ones kept out", "file", "restore", "data/hr/pay")
+        delete(bob, "hr")
+        cluster.do("file", "restore", "data/hr/pay")
+        equal(outcome(bob.get, "hr/pay"), "ACCESS_DENIED")
+        cluster.fails("old permissions give rights", "file", "restore", "data/tool")
 
     def a_folder_comes_back_from_a_snapshot() -> None:
         for folder in ("docs", "docs/deep", "docs/empty"):
@@ -175,6 +194,7 @@ def tasks(permissions: str) -> None:
         each(
             a_file_comes_back_from_a_bin,
             a_user_cannot_offer_a_file_for_another_place,
+            a_file_gets_no_more_open_folder_and_no_setuid_bit,
             a_folder_comes_back_from_a_snapshot,
             a_long_search_misses_nothing,
             the_space_has_its_users,

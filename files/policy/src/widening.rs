@@ -34,10 +34,29 @@ pub fn acl_gives_more(former: &Descriptor, today: &Descriptor, spares_owner: boo
 
 /// Like [`acl_gives_more`], for owners, modes and POSIX ACLs.
 pub fn unix_rights_give_more(former: &UnixRights, today: &UnixRights, spares_owner: bool) -> bool {
-    let runs_as_other = !former.is_folder() && former.mode & !today.mode & (SETUID | SETGID) != 0;
-    if runs_as_other || !former.default.0.is_empty() && former.default != today.default {
+    if runs_as_other(former, today.mode) || !former.default.0.is_empty() && former.default != today.default {
         return true;
     }
+    accounts_in([former, today]).any(|(uid, gid)| {
+        let gains = |bit| former.permits(uid, gid.as_slice(), bit) && !today.permits(uid, gid.as_slice(), bit);
+        !(spares_owner && uid == former.uid) && (gains(READ) || gains(WRITE) || former.is_folder() && gains(EXECUTE))
+    })
+}
+
+/// True for a program with a setuid or setgid bit that today's mode lacks.
+pub fn runs_as_other(former: &UnixRights, todays_mode: u32) -> bool {
+    !former.is_folder() && former.mode & !todays_mode & (SETUID | SETGID) != 0
+}
+
+/// True if somebody can pass today's folder who could not pass the former one.
+pub fn lets_more_pass(today: &UnixRights, former: &UnixRights) -> bool {
+    // An owner can change the mode.
+    let passes = |rights: &UnixRights, uid, gid: Option<u32>| uid == rights.uid || rights.permits(uid, gid.as_slice(), EXECUTE);
+    accounts_in([former, today]).any(|(uid, gid)| uid != 0 && passes(today, uid, gid) && !passes(former, uid, gid))
+}
+
+/// A uid and perhaps a group for each user and group that the rights name, and for all others.
+fn accounts_in(all: [&UnixRights; 2]) -> impl Iterator<Item = (u32, Option<u32>)> {
     let account = |rights: &UnixRights, tag| match tag {
         AclTag::Owner => (rights.uid, None),
         AclTag::User(uid) => (uid, None),
@@ -45,11 +64,7 @@ pub fn unix_rights_give_more(former: &UnixRights, today: &UnixRights, spares_own
         AclTag::Group(gid) => (NOBODY, Some(gid)),
         AclTag::Mask | AclTag::Other => (NOBODY, None),
     };
-    let mut accounts = [former, today].into_iter().flat_map(|rights| rights.entries().map(move |(tag, _)| account(rights, tag)));
-    accounts.any(|(uid, gid)| {
-        let gains = |bit| former.permits(uid, gid.as_slice(), bit) && !today.permits(uid, gid.as_slice(), bit);
-        !(spares_owner && uid == former.uid) && (gains(READ) || gains(WRITE) || former.is_folder() && gains(EXECUTE))
-    })
+    all.into_iter().flat_map(move |rights| rights.entries().map(move |(tag, _)| account(rights, tag)))
 }
 
 #[cfg(test)]

@@ -92,6 +92,12 @@ impl<'a> AuditEvent<&'a str> {
     }
 }
 
+/// The event for a gap that ends at this time. With the gap's length, a search can work out when it
+/// began.
+fn gap(end: u64, [changes, failures, length]: [u64; 3]) -> AuditEvent<String> {
+    AuditEvent { micros: end, action: GAP.to_owned(), result: format!("{changes} {failures} {length}"), ..AuditEvent::default() }
+}
+
 /// The present time, in microseconds since 1970.
 pub(crate) fn now_micros() -> u64 {
     u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros()).unwrap_or(u64::MAX)
@@ -130,6 +136,8 @@ struct Dropped {
     failures: u64,
     /// The time of the first dropped event, on the monotonic clock and in microseconds since 1970.
     since: Option<(Instant, u64)>,
+    /// The local copy of a gap of one change, by which the log shows the gap after a restart too.
+    copy: Option<Arc<SpoolFile>>,
 }
 
 impl Waiting {
@@ -170,6 +178,10 @@ impl EventQueue {
                 state.dropped.failures += 1;
             } else {
                 state.dropped.changes += 1;
+                if state.dropped.changes == 1 {
+                    state.dropped.copy =
+                        state.spool.as_mut().and_then(|spool| spool.append(micros, &gap(micros, [1, 0, 0]).line()));
+                }
             }
             state.dropped.since.get_or_insert_with(|| (Instant::now(), micros));
         }
@@ -208,13 +220,9 @@ impl EventQueue {
         if let Some((since, micros)) = state.dropped.since
             && since.elapsed() >= GAPS_EVERY
         {
-            let Dropped { changes, failures, .. } = std::mem::take(&mut state.dropped);
-            // The event has the time of the gap's end. Its result has the gap's length too, so that
-            // a search can work out when the gap began.
+            let Dropped { changes, failures, copy, .. } = std::mem::take(&mut state.dropped);
             let end = state.next_micros();
-            let result = format!("{changes} {failures} {}", end.saturating_sub(micros));
-            let event = AuditEvent { micros: end, action: GAP.to_owned(), result, ..AuditEvent::default() };
-            events.push(QueuedEvent { event, copy: None });
+            events.push(QueuedEvent { event: gap(end, [changes, failures, end.saturating_sub(micros)]), copy });
         }
         events
     }

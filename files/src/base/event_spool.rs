@@ -33,7 +33,8 @@ pub(crate) struct Spool {
 #[derive(Debug)]
 pub(crate) struct SpoolFile {
     path: PathBuf,
-    file: File,
+    /// A file from an earlier process takes no more lines, and so needs no descriptor.
+    file: Option<File>,
 }
 
 impl SpoolFile {
@@ -81,7 +82,13 @@ impl Spool {
             Some(present) => present,
             None => self.begin_file(micros)?,
         };
-        (&present.file).write_all(line.as_bytes())?;
+        if let Some(mut file) = present.file.as_ref()
+            && let Err(error) = file.write_all(line.as_bytes())
+        {
+            // A full disk would otherwise get an empty file for each event.
+            present.release();
+            return Err(error);
+        }
         self.present_bytes += line.len();
         if self.present_bytes >= FILE_BYTES {
             self.present = Weak::new();
@@ -93,7 +100,7 @@ impl Spool {
         DirBuilder::new().recursive(true).mode(0o700).create(&self.folder)?;
         let path = self.folder.join(format!("{}{micros}.tsv", self.own_prefix));
         let file = File::options().append(true).create_new(true).mode(0o600).open(&path)?;
-        let present = Arc::new(SpoolFile { path, file });
+        let present = Arc::new(SpoolFile { path, file: Some(file) });
         self.present = Arc::downgrade(&present);
         self.present_bytes = 0;
         Ok(present)
@@ -111,9 +118,14 @@ impl Spool {
             let name = entry.file_name().to_string_lossy().into_owned();
             if name.starts_with(&self.share_prefix) && !name.starts_with(&self.own_prefix) {
                 let path = entry.path();
-                let text = String::from_utf8_lossy(&fs::read(&path)?).into_owned();
-                let file = File::open(&path)?;
-                leftovers.push((Arc::new(SpoolFile { path, file }), text));
+                match fs::read(&path) {
+                    Ok(bytes) => {
+                        leftovers.push((Arc::new(SpoolFile { path, file: None }), String::from_utf8_lossy(&bytes).into_owned()))
+                    }
+                    Err(error) => {
+                        tracing::warn!(path = %path.display(), %error, "cannot read a file with audit events that may not be stored")
+                    }
+                }
             }
         }
         Ok(leftovers)

@@ -102,7 +102,7 @@ impl Share {
         if kind == Kind::Directory {
             caller.service.tell_looks_in(self.volume.id()).await;
         }
-        self.unmark_if_put_into_bin(caller, &entry, &planned).await?;
+        self.doubt_if_put_into_bin(caller, &entry, &planned).await?;
         let mut replaced = None;
         if caller.service.settings.recycles(self.volume.id()) {
             Box::pin(self.prepare_rename_for_bins(caller, &entry, &planned)).await?;
@@ -134,7 +134,7 @@ impl Share {
         entry: Entry,
         planned: Relocation,
     ) -> Result<()> {
-        self.unmark_if_put_into_bin(caller, &entry, &planned).await?;
+        self.doubt_if_put_into_bin(caller, &entry, &planned).await?;
         let recycles = caller.service.settings.recycles(self.volume.id()) && planned.replaces != Some(entry.named().id());
         let replaced = if recycles { Box::pin(self.mark_replaced(caller, &planned)).await? } else { None };
         let change = NameChange::Link(self.prepare_name(caller, by, &planned).await);

@@ -48,6 +48,9 @@ impl Shares {
             return;
         }
         let Some(slot) = self.with_id(spec.share.get()) else { return };
+        if slot.served_now().is_some_and(|share| share.volume.is_read_only()) {
+            return;
+        }
         let top = match home {
             Some(home) if !is_connect => home.to_owned(),
             Some(_) | None => spec.fixed_top().join("\\"),

@@ -3,6 +3,7 @@
 //!
 //! The share's record keeps the former retention under a key that operators do not see.
 
+use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 use super::{Draft, Kind, Period, Record, Schedule, key, values};
@@ -72,6 +73,12 @@ impl Retained {
                 share.text(key::AUDIT_KEEP).or(share.flag(key::AUDIT).then_some(DEFAULT_AUDIT_KEEP)).filter(|age| *age != "false")
             }
         }
+    }
+
+    /// Shares with one folder have the same bins. Nested shares also have the same audit log.
+    fn is_common_to(self, one: &Record, other: &Record) -> bool {
+        let [Some(one), Some(other)] = [one, other].map(|share| share.text(key::PATH).map(Path::new)) else { return false };
+        one == other || self == Retained::Events && (one.starts_with(other) || other.starts_with(one))
     }
 
     /// That age for the file service, with a longer one that still counts.
@@ -161,25 +168,30 @@ impl Draft {
             }
             self.put(share);
         }
-        self.delay_in_common_bins(now);
+        self.delay_in_other_shares(Retained::Bins, now);
+        self.delay_in_other_shares(Retained::Events, now);
     }
 
-    /// Of several shares with one folder, the longest age counts. So the others' bins get a shorter
-    /// one if a share gives its bins up.
-    fn delay_in_common_bins(&mut self, now: u64) {
+    /// Of several shares with the same bins or audit log, the longest age counts. So the others get
+    /// a shorter one if a share gives those up.
+    fn delay_in_other_shares(&mut self, retained: Retained, now: u64) {
         let gives_up = |(before, after): (Option<Record>, Option<&Record>)| {
-            let before = before.filter(|before| before.kind == Kind::Share && before.text(key::RECYCLE).is_some())?;
-            let keeps_bins =
-                after.is_some_and(|after| after.text(key::RECYCLE).is_some() && after.text(key::PATH) == before.text(key::PATH));
-            (!keeps_bins).then_some(before)
+            let before = before.filter(|before| before.kind == Kind::Share && retained.age(before).is_some())?;
+            let goes_on =
+                after.is_some_and(|after| retained.age(after).is_some() && after.text(key::PATH) == before.text(key::PATH));
+            if goes_on { None } else { Some(before) }
         };
-        for leaving in self.changed().filter_map(gives_up).collect::<Vec<_>>() {
-            let Some(path) = leaving.text(key::PATH) else { continue };
-            for mut other in self.all_with(Kind::Share, path) {
-                if other.text(key::PATH) == Some(path) && other.text(key::RECYCLE).is_some() {
-                    Retained::Bins.note_former(&[&leaving, &other.clone()], &mut other, now);
-                    self.put(other);
-                }
+        let leaving: Vec<Record> = self.changed().filter_map(gives_up).collect();
+        if leaving.is_empty() {
+            return;
+        }
+        for mut other in self.all(Kind::Share) {
+            let present = other.clone();
+            let mut earlier: Vec<&Record> = leaving.iter().filter(|share| retained.is_common_to(share, &present)).collect();
+            if !earlier.is_empty() && retained.age(&present).is_some() {
+                earlier.push(&present);
+                retained.note_former(&earlier, &mut other, now);
+                self.put(other);
             }
         }
     }

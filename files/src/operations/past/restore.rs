@@ -60,8 +60,13 @@ pub enum NotRestored {
     /// See [`RestoreOrder::allows_old_rights`].
     #[error("its old permissions give rights that today's do not; an administrator can allow old rights")]
     WiderRights,
+    /// The version's own permissions may be open, because its folders have protected it.
+    #[error("today's folders above it admit users whom its former ones kept out; an administrator can allow old rights")]
+    WiderFolder,
     /// A user could otherwise have a file put into a folder that the user may not write.
-    #[error("a user has put it into the bin by hand; an administrator can allow old rights")]
+    #[error(
+        "it lies in the bin by hand or without its folders, so its former place is unknown; an administrator can allow old rights"
+    )]
     Planted,
     /// The present file cannot give way.
     #[error("a client has the present file open; close that, or restore beside it")]

@@ -4,7 +4,7 @@
 //! since then, so a restore checks that first.
 
 use identity::sid::{CREATOR_GROUP, CREATOR_OWNER};
-use policy::widening::{acl_gives_more, unix_rights_give_more};
+use policy::widening::{acl_gives_more, lets_more_pass, runs_as_other, unix_rights_give_more};
 use policy::{Descriptor, ShareSpec, file};
 use storage::Error::{AccessDenied, NotFound, PathNotFound};
 use storage::{Extra, Handle, Kind, NewFile, SmbPath, UnixChange, UnixRights};
@@ -32,7 +32,7 @@ pub(super) fn is_planted(version: &Handle, depth_in_bin: usize) -> storage::Resu
     if version.kind() == Kind::Directory {
         return Ok(!version.is_copy_in_bin(version.above())?);
     }
-    if !version.is_marked_for_bin()? || !version.is_in_bin()? {
+    if !version.has_place_from_deletion()? {
         return Ok(true);
     }
     if depth_in_bin == 1 {
@@ -47,7 +47,8 @@ pub(super) struct Comparison<'a> {
     pub(super) version: &'a Handle,
     /// The path that it had.
     pub(super) original: &'a SmbPath,
-    pub(super) is_of_bin: bool,
+    /// The number of its names below its bin, if it is in one.
+    pub(super) depth_in_bin: Option<usize>,
     /// The copy replaces a file, so the rights of its former owner count too.
     pub(super) replaces: bool,
 }
@@ -65,7 +66,10 @@ impl Comparison<'_> {
         if today.volume.is_unix() {
             // With Unix permissions a user has to pass today's folders to reach the copy. So only
             // an entry that has the same path today is compared.
-            return Ok(levels_up == 0 && self.gives_more_in_unix(&config, &former, &present));
+            if levels_up > 0 {
+                return Ok(runs_as_other(&UnixRights::decode(&former), 0));
+            }
+            return Ok(self.gives_more_in_unix(&config, &former, &present));
         }
         let former_acl = acl(&former, version.above(), version.kind());
         let present_acl = acl(&present, nearest.above(), nearest.kind());
@@ -82,7 +86,7 @@ impl Comparison<'_> {
         // A file may always have been more open than its folder, and that is no new right. So the
         // check is needed only if the folder's ACL has been narrowed since. A snapshot has the
         // folder's former ACL. A bin lacks it, so the folder then counts as narrowed.
-        let has_narrowed = self.is_of_bin
+        let has_narrowed = self.depth_in_bin.is_some()
             || version.above().len().checked_sub(levels_up).is_none_or(|depth| {
                 acl_gives_more(&acl(&version.above()[depth], &version.above()[..depth], Kind::Directory), &present_acl, false)
             });
@@ -90,6 +94,32 @@ impl Comparison<'_> {
             Descriptor { owner: former_acl.owner.clone(), group: former_acl.group.clone(), ..Descriptor::default() };
         let of_new_entry = with_same_owners.completed(&config, &nearest.with_above()?, version.kind());
         Ok(has_narrowed && acl_gives_more(&former_acl, &of_new_entry, true))
+    }
+
+    /// True if the version's folders have kept somebody out whom today's folders let pass. A user
+    /// could otherwise make a folder with a lost one's name, and have its files restored into it.
+    pub(super) fn has_lost_protection(&self, today: &Share) -> storage::Result<bool> {
+        let config = today.config();
+        let acl = |own: &[u8], above: &[Vec<u8>], kind| Descriptor::kept(own).completed(&config, above, kind);
+        let former = self.version.above();
+        let own = self.version.extra(Extra::SecurityDescriptor)?;
+        // An ACL protects its file in any folder.
+        if !today.volume.is_unix() && !acl(&own, former, self.version.kind()).has_unix_rules() {
+            return Ok(false);
+        }
+        let (missing, nearest) = nearest_entry(today, &self.original.parent().unwrap_or_default())?;
+        let present = nearest.with_above()?;
+        // Only the folders below a bin are copies of former ones. The restore makes the missing ones.
+        let known = self.depth_in_bin.map_or(former.len(), |depth| depth.saturating_sub(1));
+        let former_depths = (0..former.len()).rev().take(known).skip(missing);
+        let mut pairs = former_depths.zip((0..present.len()).rev());
+        Ok(pairs.any(|(before, now)| {
+            if today.volume.is_unix() {
+                return lets_more_pass(&UnixRights::decode(&present[now]), &UnixRights::decode(&former[before]));
+            }
+            let former_acl = acl(&former[before], &former[..before], Kind::Directory);
+            acl_gives_more(&acl(&present[now], &present[..now], Kind::Directory), &former_acl, false)
+        }))
     }
 
     fn gives_more_in_unix(&self, share: &ShareSpec, former: &[u8], present: &[u8]) -> bool {

@@ -29,10 +29,10 @@ impl Share {
         cannot_keep(error) && !is_required
     }
 
-    /// Removes the mark of a deletion from a file that a client renames or links into a bin. A
-    /// restore trusts a marked file, and takes its path in the bin for its former path. A client
-    /// could otherwise choose any place in the share for the restored copy.
-    pub(crate) async fn unmark_if_put_into_bin(
+    /// Marks a file as doubtful that a client renames or links into a bin. A restore takes a file's
+    /// path in the bin for its former path, so a client could otherwise choose any place in the
+    /// share for the restored copy.
+    pub(crate) async fn doubt_if_put_into_bin(
         self: &Arc<Self>,
         caller: &mut Caller<'_>,
         entry: &Entry,
@@ -43,7 +43,7 @@ impl Share {
             && planned.to.path.parent().is_some_and(|folder| has_bins_in(&folder))
         {
             let handle = Arc::clone(handle);
-            Box::pin(caller.run(self, Cost::Long, move || handle.mark_for_bin(None))).await?;
+            Box::pin(caller.run(self, Cost::Long, move || handle.set_doubtful(true))).await?;
         }
         Ok(())
     }

@@ -215,7 +215,7 @@ impl Shares {
         if all.missing_changes > 0 {
             let count = all.missing_changes;
             problems.push(format!(
-                "share '{}' lacks {count} changes in this time, for which its storage was too slow or full",
+                "share '{}' lacks {count} or more changes in this time, for which its storage was too slow or full",
                 config.name
             ));
         }

@@ -150,9 +150,6 @@ impl Shares {
                     writer.unsynced.push_back(Line { micros: event.micros, text, copy });
                 }
             }
-            if share.volume.is_read_only() {
-                writer.forget(writer.unsynced.len());
-            }
             let failure = writer.step(&share).await.err();
             let warning = |error| format!("the node cannot store its audit log, and keeps the last events itself: {error}");
             share.warn(Concern::Audit, failure.map(warning));

@@ -33,6 +33,9 @@ use crate::volume::metadata::records::Extra;
 pub const BIN_GROUP: [u8; 16] = [1, 2, 0, 0, 0, 0, 0, 9, 1, 0, 0, 0, 2, 0, 0, 0];
 /// The path of the bin in the volume.
 const MARK_XATTR: &str = "user.tenure.bin";
+/// The last byte of a mark if the file's place in a bin does not prove where the file was. No path
+/// has this byte.
+const DOUBTFUL: &[u8] = b"/";
 /// The name that a file had before its client gave it a [temporary one](is_deletion_name), or
 /// before it got a number in its bin.
 const FORMER_NAME_XATTR: &str = "user.tenure.former";
@@ -126,7 +129,23 @@ impl Handle {
         {
             return Err(Error::NotSameDevice);
         }
-        xattr::set(&self.file, MARK_XATTR, bin.path().to_string().as_bytes())
+        // The file's other name may be one that a user has made in a bin.
+        let ending = if self.has_other_names()? { DOUBTFUL } else { b"" };
+        xattr::set(&self.file, MARK_XATTR, &[bin.path().to_string().as_bytes(), ending].concat())
+    }
+
+    /// Notes in a marked file whether its place in a bin proves where it was.
+    pub fn set_doubtful(&self, is_doubtful: bool) -> Result<()> {
+        let Some(mark) = xattr::get(&self.file, MARK_XATTR)? else { return Ok(()) };
+        match mark.strip_suffix(DOUBTFUL) {
+            Some(bin) if !is_doubtful => xattr::set(&self.file, MARK_XATTR, bin),
+            None if is_doubtful => match xattr::set(&self.file, MARK_XATTR, &[&mark, DOUBTFUL].concat()) {
+                // A file without a mark proves nothing either.
+                Err(Error::DiskFull) => xattr::remove(&self.file, MARK_XATTR),
+                set => set,
+            },
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// The bin that the file goes to. None if its deletion is final, or takes only one of its names.
@@ -139,16 +158,17 @@ impl Handle {
         if self.has_other_names()? || self.is_in_bin()? {
             return Ok(None);
         }
-        match self.volume.open_file(&SmbPath::parse(&String::from_utf8_lossy(&mark))?, false) {
+        let path = mark.strip_suffix(DOUBTFUL).unwrap_or(&mark);
+        match self.volume.open_file(&SmbPath::parse(&String::from_utf8_lossy(path))?, false) {
             Ok(bin) if self.volume.bin_owner(&bin.extra(Extra::SecurityDescriptor)?).is_some() => Ok(Some(bin)),
             Ok(_) | Err(Error::NotFound | Error::PathNotFound) => Err(Error::AccessDenied),
             Err(error) => Err(error),
         }
     }
 
-    /// True if a client's deletion has sent the file to a bin.
-    pub fn is_marked_for_bin(&self) -> Result<bool> {
-        Ok(xattr::get(&self.file, MARK_XATTR)?.is_some())
+    /// True if a node has put the file where it is in its bin, below all its former folders.
+    pub fn has_place_from_deletion(&self) -> Result<bool> {
+        Ok(xattr::get(&self.file, MARK_XATTR)?.is_some_and(|mark| !mark.ends_with(DOUBTFUL)) && self.is_in_bin()?)
     }
 
     /// Notes the name under which the file is to appear in a bin.
@@ -179,6 +199,7 @@ impl Handle {
                         Err(error) => return Err(error),
                     }
                 }
+                self.set_doubtful(folders.len() < below.names().len())?;
                 let planned = Relocation { from: from.clone(), to, replaces: None, posix: false };
                 Ok((relocate(&self.volume, Named::File(self), &planned, permit)?, planned.to))
             });

@@ -125,6 +125,7 @@ impl CatalogNode {
             | NotRestored::NoVersion
             | NotRestored::ReadOnly
             | NotRestored::WiderRights
+            | NotRestored::WiderFolder
             | NotRestored::Planted
             | NotRestored::InUse
             | NotRestored::OtherSpelling(_)

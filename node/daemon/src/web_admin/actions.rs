@@ -18,7 +18,7 @@ use tenure_common::status::{ClusterReport, MemberReport, unfenced};
 use tonic::{Request, Response, Status};
 
 use super::form::{Action, Fields, url};
-use super::frame::{Visit, link, success};
+use super::frame::{Visit, failure, link, success};
 use super::nodes::UNTIL_RESUME;
 use super::record_form::{PASSWORD_FIELDS, field_names, new_password_in, shown_value};
 use super::{changes, new_share, records};
@@ -29,6 +29,7 @@ use crate::own_survey::Surveyor;
 const PAGE_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
 
 const REPEATED: &str = "This form was sent before, and its change was made then.";
+const RESTORE_REPEATED: &str = "This form has started a restore before, which may still run. Audit shows what it has restored.";
 const SESSIONS_STAY: &str = "The user's sessions stay open. An administrator can end them on the user's page.";
 /// The forms that a node remembers as carried out.
 const DONE_FORMS_MAX: usize = 1024;
@@ -48,17 +49,26 @@ fn malformed(field: &str) -> Status {
 
 /// Carries a form out once. A browser sends it again on a reload, or after the loss of a node.
 pub(super) async fn run(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {
-    if visit.site.node().applied().has_made(form.id) || visit.site.done_forms.lock().contains(&form.id) {
-        return Ok(Outcome::Done(success(REPEATED, &[])));
+    let done_forms = &visit.site.done_forms;
+    let note_as_done = || {
+        let mut done = done_forms.lock();
+        done.push_front(form.id);
+        done.truncate(DONE_FORMS_MAX);
+    };
+    // A restore goes on after its browser has left, so it counts from its start.
+    let is_restore = form.action() == Some(Action::Restore);
+    if visit.site.node().applied().has_made(form.id) || done_forms.lock().contains(&form.id) {
+        return Ok(Outcome::Done(if is_restore { failure(RESTORE_REPEATED) } else { success(REPEATED, &[]) }));
     }
-    let outcome = call(visit, form).await?;
-    if matches!(outcome, Outcome::Asking(_)) {
-        return Ok(outcome);
+    if is_restore {
+        note_as_done();
     }
-    let mut done = visit.site.done_forms.lock();
-    done.push_front(form.id);
-    done.truncate(DONE_FORMS_MAX);
-    Ok(outcome)
+    let outcome = call(visit, form).await;
+    done_forms.lock().retain(|id| *id != form.id);
+    if matches!(outcome, Ok(Outcome::Done(_) | Outcome::Leaving(_))) {
+        note_as_done();
+    }
+    outcome
 }
 
 async fn call(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Status> {

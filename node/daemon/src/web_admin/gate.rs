@@ -47,6 +47,7 @@ const FORM_FIELDS_MAX: usize = 10_000;
 const ACTION_WITHIN: Duration = Duration::from_secs(120);
 /// How long a browser waits before it asks again at an address that moves to another node.
 const ADDRESS_MOVES_SECONDS: u32 = 5;
+const REFUSAL_SHOWN_SECONDS: u32 = 30;
 
 const LOGON_HAD_ENDED: &str = "Your logon had ended, so nothing was changed. Check the form, and send it again.";
 
@@ -405,7 +406,7 @@ async fn show_page(visit: &Visit<'_>, code: Option<StatusCode>, message: &Markup
     };
     if visit.refused.is_some() || code.is_some_and(|code| code != StatusCode::OK) {
         // The administrator needs time to read the refusal.
-        page.refresh_seconds = None;
+        page.refresh_seconds = page.refresh_seconds.and(Some(REFUSAL_SHOWN_SECONDS));
     }
     framed(visit, code.unwrap_or(own_code), message, &page)
 }

@@ -69,7 +69,12 @@ async fn results(visit: &Visit<'_>, path: &str) -> Result<Markup, Status> {
         row.push(html! { @if visit.may(Action::Restore) { (link(&choice, "Restore")) } });
         row
     };
-    let none = if end.next.is_empty() { "No recycle bin and no snapshot has such a file." } else { "Found nothing so far." };
+    let has_searched_all = visit.query.get("after").is_empty() && end.next.is_empty() && end.problems.is_empty();
+    let none = if has_searched_all {
+        "No recycle bin and no snapshot has such a file."
+    } else {
+        "This part of the search has found nothing."
+    };
     Ok(html! {
         (warnings(&end.problems))
         (table(&COLUMNS, versions.iter().map(row), none))

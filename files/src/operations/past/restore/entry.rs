@@ -109,8 +109,11 @@ impl Restore<'_> {
                 if depth_in_bin.map_or(Ok(false), |depth| rights::is_planted(&version, depth))? {
                     return Ok(Err(NotRestored::Planted));
                 }
-                let is_of_bin = bins.is_some();
-                if (Comparison { version: &version, original: &original, is_of_bin, replaces }).gives_more_than(&today)? {
+                let comparison = Comparison { version: &version, original: &original, depth_in_bin, replaces };
+                if comparison.has_lost_protection(&today)? {
+                    return Ok(Err(NotRestored::WiderFolder));
+                }
+                if comparison.gives_more_than(&today)? {
                     return Ok(Err(NotRestored::WiderRights));
                 }
             }
