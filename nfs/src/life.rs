@@ -308,9 +308,7 @@ impl Life {
                 before.is_some() && now > before && now > had.or(before) && (had.is_some() || !client.id.has_machine_credential())
             };
             self.revoke(&client, is_too_weak).await;
-            // The delegations on a removed share are not recalled. The client would have to report
-            // the opens and locks that it holds under them, and would lose those by ESTALE.
-            let is_outdated = |part: &&Part| now.get(&part.share).is_some_and(|keys| before.get(&part.share) != Some(keys));
+            let is_outdated = |part: &&Part| before.get(&part.share) != now.get(&part.share);
             let outdated: Vec<Other> =
                 client.states.lock().delegations.iter().map(|held| &held.part).filter(is_outdated).map(|part| part.other).collect();
             for other in outdated {

@@ -91,6 +91,7 @@ impl Life {
                 found.stage = Stage::Recalled;
                 let found = Delegated { part: Part { open: None, ..found.part.clone() }, ..found.clone() };
                 tokio::spawn(self.ended.clone().run_until_cancelled_owned(async move {
+                    life.await_share_of(&client, &found.part).await;
                     let deadline = tokio::time::Instant::now() + life.config.lease_time;
                     life.ask_back(&client, &found, is_own.then_some(deadline)).await;
                     if is_own {
@@ -128,6 +129,15 @@ impl Life {
         let Some(share) = share else { return false };
         let now = user.credential.token_on(&share, client.address()).await;
         now.is_ok_and(|now| now == user.token)
+    }
+
+    /// Waits while a delegation's share is removed. At a recall the client reports the opens and
+    /// locks that it holds under the delegation, and on a removed share it would lose those.
+    async fn await_share_of(&self, client: &Client, part: &Part) {
+        let is_held = || !client.has_left.is_cancelled() && client.states.lock().delegations.get(&part.other).is_some();
+        while self.shares.with_id(part.share).is_none() && is_held() {
+            sleep(PAUSE_MAX).await;
+        }
     }
 
     async fn ask_back(&self, client: &Arc<Client>, held: &Delegated, deadline: Option<tokio::time::Instant>) {

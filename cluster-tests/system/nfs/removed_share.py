@@ -38,6 +38,7 @@ def check_a_lock_outlasts_the_removal() -> None:
         cluster.settle()
 
     with exporting(f'addresses = ["{V4}/24 on eth0"]') as cluster, booted() as linux:
+        linux.start_lock_services()
         host = cluster.export("data", "nfs3=true")
         # The client's other share keeps its traffic going.
         cluster.export("other")

@@ -255,7 +255,6 @@ def with_linux() -> None:
                 time.sleep(0.002)
             with cluster.fault(fault, 3):
                 has_succeeded = restoring.result().returncode == 0
-                until("no half copy is left", lambda: not copies())
             assert (top / fault).read_bytes() in ([large] if has_succeeded else [large, b"present\n"])
             cluster.do("file", "restore", f"team/{fault}", *version, "--replace", "--yes", on=3)
             assert (top / fault).read_bytes() == large

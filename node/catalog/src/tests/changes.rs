@@ -134,6 +134,14 @@ fn the_bins_of_a_folder_get_a_grace_when_its_most_patient_share_goes() {
 }
 
 #[test]
+fn an_audit_log_gets_a_grace_when_a_more_patient_share_inside_goes() {
+    let shares = ["share set data audit_keep=7d", "share add inner path=/srv/data/inner permissions=unix audit_keep=365d"];
+    let mut table = Table::after(&[OFFICE, &shares].concat());
+    let steps = table.plan("share remove inner");
+    assert!(steps.iter().any(|step| step.starts_with("!deletion: share 'data'")), "{steps:?}");
+}
+
+#[test]
 fn users_with_the_same_rights_share_their_steps() {
     let mut table = Table::after(&[OFFICE, &["share set data allow=staff"]].concat());
     let users: Vec<String> = (0..50).map(|number| format!("[[user]]\nname = 'u{number}'\ngroups = ['staff']\n")).collect();
