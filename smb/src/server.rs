@@ -133,7 +133,9 @@ impl SmbServer {
 
     fn supervise(&self, (shares, pool): Served, near: NearTable, others: Admin) {
         let (acceptor, service) = (self.acceptor.clone(), self.service.clone());
-        let (address, config, cluster) = (acceptor.address, Arc::clone(&acceptor.config), (near.clone(), others.clone()));
+        let address = acceptor.address;
+        let config = Arc::clone(&acceptor.config);
+        let cluster = (near.clone(), others.clone());
         let listeners = Listeners {
             address,
             accept: Arc::new(move |listener| Box::pin(acceptor.clone().run(listener))),

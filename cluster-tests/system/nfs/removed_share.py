@@ -79,3 +79,13 @@ def check_a_lock_outlasts_the_removal() -> None:
         cluster.do("share", "remove", "data")
         add_again("allow=alice")
         until("the lock has ended", lambda: rival_locks("nfs4.2") == OK)
+
+        # A lock that could not stop the clients of a new share ends, and its holder is told.
+        cluster.do("share", "set", "data", "allow=")
+        holder = linux.call(os.open, held["nfs4.2"] / "nfs-last", os.O_RDWR | os.O_CREAT)
+        linux.call(guest_calls.lock, holder)
+        cluster.do("share", "remove", "data")
+        cluster.do("share", "add", "second", "--path", host)
+        add_again()
+        equal(rival_locks("nfs-last"), OK)
+        assert linux.error(guest_calls.write, holder, b"late") in ("EIO", "EBADF", "ESTALE")

@@ -98,6 +98,24 @@ def tasks(permissions: str) -> None:
         equal(outcome(bob.get, "hr/pay"), "ACCESS_DENIED")
         cluster.fails("old permissions give rights", "file", "restore", "data/tool")
 
+        # A later deletion gives the bin's folder today's permissions.
+        put(top / "open/pay").parent.chmod(0o700)
+        delete(alice, "open/pay")
+        put(top / "open/menu").parent.chmod(0o755)
+        delete(alice, "open/menu")
+        cluster.fails("whom its former ones kept out", "file", "restore", "data/open/pay")
+
+    def a_folder_with_a_number_in_the_bin_keeps_its_name() -> None:
+        alice.put("twice")
+        delete(alice, "twice")
+        for folder in ("twice", "twice (2)"):
+            alice.make_folder(folder)
+            alice.put(f"{folder}/in", folder.encode())
+            delete(alice, f"{folder}/in")
+        for folder in ("twice", "twice (2)"):
+            cluster.do("file", "restore", f"data/{folder}/in")
+            equal(alice.get(f"{folder}/in"), folder.encode())
+
     def a_folder_comes_back_from_a_snapshot() -> None:
         for folder in ("docs", "docs/deep", "docs/empty"):
             alice.make_folder(folder)
@@ -194,6 +212,7 @@ def tasks(permissions: str) -> None:
         each(
             a_file_comes_back_from_a_bin,
             a_user_cannot_offer_a_file_for_another_place,
+            a_folder_with_a_number_in_the_bin_keeps_its_name,
             a_file_gets_no_more_open_folder_and_no_setuid_bit,
             a_folder_comes_back_from_a_snapshot,
             a_long_search_misses_nothing,
@@ -222,6 +241,35 @@ def a_kill_loses_no_event() -> None:
             cluster.settle()
             names += [f"data/{name}" for name in batch]
         until("each deletion is there once", lambda: deleted() == names)
+        until("the local copies are gone", lambda: not list(cluster.state(1).glob("**/audit/*.tsv")))
+
+
+def events_wait_for_hanging_storage() -> None:
+    """The events need more room than a node's memory has for them."""
+
+    def renames() -> int:
+        found = cluster.tenure("audit", "data", "--action", "rename", "--csv", on=2)
+        return len(found.stdout.splitlines()) - 1 if found.returncode == 0 else -1
+
+    with Cluster() as cluster:
+        cluster.form(2)
+        log = put(cluster.open_share("data") / ".tenure/audit", None, 0o700)
+        disk = mounts.ext4()
+        run("mount", "--bind", disk, log)
+        os.chown(log, NODE_UID, NODE_UID)
+        alice, folder = Smb("alice", "data", cluster.host(1)), "."
+        for _ in range(14):
+            folder = f"{folder}/{'n' * 250}".removeprefix("./")
+            alice.make_folder(folder)
+        alice.put(f"{folder}/0")
+        run("fsfreeze", "--freeze", disk)
+        try:
+            equal({alice.change_name(f"{folder}/{number}", f"{folder}/{number + 1}") for number in range(1500)}, {"OK"})
+            until("the cluster warns", lambda: "cannot store its audit log" in cluster.ask("status"))
+            until("a search through another node says so", lambda: renames() == -1)
+        finally:
+            run("fsfreeze", "--unfreeze", disk)
+        until("each event is there once", lambda: renames() == 1500)
         until("the local copies are gone", lambda: not list(cluster.state(1).glob("**/audit/*.tsv")))
 
 
@@ -287,3 +335,4 @@ def checks() -> Checks:
     yield "on CephFS", on_cephfs
     yield "a kill loses no event", a_kill_loses_no_event
     yield "with Linux", with_linux
+    yield "events wait for hanging storage", events_wait_for_hanging_storage

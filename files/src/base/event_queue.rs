@@ -7,9 +7,10 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::event_spool::{Spool, SpoolFile};
+use super::event_spool::{FileNames, Spool, SpoolFile};
 
-/// The events that wait for storage which hangs or is full take at most this memory.
+/// The events that wait for storage which hangs or is full take at most this memory. Further
+/// ones wait only in the spool.
 pub(crate) const WAITING_BYTES_MAX: usize = 4 << 20;
 /// A client without any right can be refused all day, and must not fill the share by that. So the
 /// queue takes this many failed requests at once, and then one in each period.
@@ -73,7 +74,7 @@ impl<'a> AuditEvent<&'a str> {
         }
     }
 
-    /// None for a damaged line. A later version may add fields at the end.
+    /// Returns None for a damaged line. A later version may add fields at the end.
     pub(crate) fn parse(line: &'a str) -> Option<Self> {
         let mut start = 0;
         let mut tabs = memchr::memchr_iter(b'\t', line.as_bytes());
@@ -141,6 +142,27 @@ struct Dropped {
 }
 
 impl Waiting {
+    /// False if neither the memory nor the spool has room for the event.
+    fn keep(&mut self, event: AuditEvent<String>) -> bool {
+        let has_room = self.bytes < WAITING_BYTES_MAX;
+        let mut copy = None;
+        if let Some(spool) = &mut self.spool {
+            let line = event.line();
+            // The event lines up behind a backlog, so that the share gets all in their order.
+            if (!has_room || spool.has_backlog()) && spool.defer(event.micros, &line) {
+                return true;
+            }
+            if has_room {
+                copy = spool.append(event.micros, &line);
+            }
+        }
+        if has_room {
+            self.bytes += event.bytes();
+            self.events.push(QueuedEvent { event, copy });
+        }
+        has_room
+    }
+
     fn admits_failure(&mut self) -> bool {
         let now = Instant::now();
         let passes = self.failures_pass.map_or(now, |passes| passes.max(now)) + FAILURE_PERIOD;
@@ -168,12 +190,8 @@ impl EventQueue {
         let mut state = self.state.lock();
         let micros = state.next_micros();
         let has_failed = event.result != "ok";
-        if state.bytes < WAITING_BYTES_MAX && (!has_failed || state.admits_failure()) {
-            state.bytes += event.bytes();
-            let event = AuditEvent { micros, ..event };
-            let copy = state.spool.as_mut().and_then(|spool| spool.append(micros, &event.line()));
-            state.events.push(QueuedEvent { event, copy });
-        } else {
+        let is_admitted = !has_failed || state.admits_failure();
+        if !is_admitted || !state.keep(AuditEvent { micros, ..event }) {
             if has_failed {
                 state.dropped.failures += 1;
             } else {
@@ -189,31 +207,43 @@ impl EventQueue {
         self.has_news.notify_one();
     }
 
-    /// Copies all further events to a spool, and queues those that are left in it.
-    pub(crate) async fn attach(&self, spool: Spool) -> std::io::Result<()> {
-        self.state.lock().spool = Some(spool.clone());
-        let mut left = Vec::new();
-        for (file, text) in tokio::task::spawn_blocking(move || spool.leftovers()).await?? {
-            for event in text.split('\n').filter_map(AuditEvent::parse) {
-                left.push(QueuedEvent { event: event.with_own_text(), copy: Some(Arc::clone(&file)) });
-            }
-            file.release();
+    /// Copies all further events to a spool, and queues those that earlier spools have left.
+    pub(crate) async fn attach(&self, names: FileNames) -> std::io::Result<()> {
+        self.state.lock().spool = Some(Spool::new(names.clone()));
+        let leftovers = tokio::task::spawn_blocking(move || names.leftovers()).await??;
+        if let Some(spool) = &mut self.state.lock().spool {
+            spool.adopt(leftovers);
         }
-        let mut state = self.state.lock();
-        state.bytes += left.iter().map(|queued| queued.event.bytes()).sum::<usize>();
-        state.events.append(&mut left);
-        state.events.sort_by_key(|queued| queued.event.micros);
         Ok(())
     }
 
     /// True if a later [`take`](EventQueue::take) returns something, even without a further event.
     pub(crate) fn has_more(&self) -> bool {
         let state = self.state.lock();
-        !state.events.is_empty() || state.dropped.since.is_some()
+        !state.events.is_empty() || state.dropped.since.is_some() || state.spool.as_ref().is_some_and(Spool::has_backlog)
     }
 
-    /// The waiting events, and one for those that were dropped.
-    pub(crate) fn take(&self) -> Vec<QueuedEvent> {
+    /// The events in memory, those in one file of the backlog, and one for those that were dropped.
+    pub(crate) async fn take(&self) -> Vec<QueuedEvent> {
+        let mut events = self.take_from_memory();
+        let Some(file) = self.state.lock().spool.as_mut().and_then(Spool::next_of_backlog) else { return events };
+        match file.read().await {
+            Ok(text) => {
+                let queued = |event: AuditEvent<&str>| QueuedEvent { event: event.with_own_text(), copy: Some(Arc::clone(&file)) };
+                events.extend(text.split('\n').filter_map(AuditEvent::parse).map(queued));
+                events.sort_by_key(|queued| queued.event.micros);
+                file.release();
+            }
+            Err(error) => {
+                tracing::warn!(?file, %error, "cannot read a file with audit events; the node's next start tries again");
+                // Events in memory may have the last other references, and would delete the file.
+                std::mem::forget(file);
+            }
+        }
+        events
+    }
+
+    fn take_from_memory(&self) -> Vec<QueuedEvent> {
         let mut state = self.state.lock();
         let mut events = std::mem::take(&mut state.events);
         state.bytes = 0;
@@ -249,7 +279,7 @@ mod tests {
         let queue = EventQueue::default();
         (0..50_000).for_each(|_| queue.push(event("ACCESS_DENIED", "a")));
         queue.push(event("ok", "b"));
-        let events: Vec<_> = queue.take().into_iter().map(|queued| queued.event).collect();
+        let events: Vec<_> = queue.take_from_memory().into_iter().map(|queued| queued.event).collect();
         assert!(events.len() < 5000 && events.iter().any(|event| event.path == "b"));
         assert!(events.is_sorted_by(|one, next| one.micros < next.micros));
     }

@@ -3,29 +3,42 @@
 //! An event is here before its client gets the answer. So it outlives a killed process, and the
 //! next one stores it. Nothing here is synced, because no client may wait for a disk.
 
+use std::collections::VecDeque;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use policy::ShareSpec;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// A file of this size takes no more events. The node deletes a file only once all its events are
 /// stored, and on a busy share that time would otherwise never come.
 const FILE_BYTES: usize = 1 << 20;
+/// The backlogs of all shares have at most so many files, because the Raft log needs the same disk.
+static BACKLOG_ROOM: Semaphore = Semaphore::const_new(1024);
 
 /// The local files of one share.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(crate) struct Spool {
-    folder: PathBuf,
-    /// The start of the names of all the share's files.
-    share_prefix: String,
-    /// The start of the names of the files that this value makes.
-    own_prefix: String,
+    names: FileNames,
     present: Weak<SpoolFile>,
     present_bytes: usize,
     is_failing: bool,
+    /// The files with events that are not in memory, the oldest first.
+    backlog: VecDeque<(Arc<SpoolFile>, Option<SemaphorePermit<'static>>)>,
+}
+
+/// The parts of the paths of a spool's files.
+#[derive(Debug, Clone)]
+pub(crate) struct FileNames {
+    folder: PathBuf,
+    /// The start of the names of all the share's files.
+    share_prefix: String,
+    /// The end of the names of the files that this spool makes.
+    own_suffix: String,
 }
 
 /// One local file. Each event in it keeps a reference to the file until the share has stored that
@@ -33,8 +46,8 @@ pub(crate) struct Spool {
 #[derive(Debug)]
 pub(crate) struct SpoolFile {
     path: PathBuf,
-    /// A file from an earlier process takes no more lines, and so needs no descriptor.
-    file: Option<File>,
+    /// Only the file that takes further lines has a descriptor.
+    file: Mutex<Option<File>>,
 }
 
 impl SpoolFile {
@@ -48,33 +61,88 @@ impl SpoolFile {
             tracing::warn!(path = %path.display(), %error, "cannot delete the local copy of audit events that are stored");
         }
     }
+
+    pub(crate) async fn read(&self) -> io::Result<String> {
+        let path = self.path.clone();
+        let bytes = tokio::task::spawn_blocking(move || fs::read(path)).await??;
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    }
 }
 
-impl Spool {
-    pub(crate) fn new(folder: &Path, share: &ShareSpec) -> Spool {
-        let share_prefix = format!("{}-{}-", share.share.get(), share.volume.get());
-        Spool {
+impl FileNames {
+    pub(crate) fn new(folder: &Path, share: &ShareSpec) -> FileNames {
+        FileNames {
             folder: folder.to_owned(),
-            own_prefix: format!("{share_prefix}{}-", rand::random::<u64>()),
-            share_prefix,
-            present: Weak::new(),
-            present_bytes: 0,
-            is_failing: false,
+            share_prefix: format!("{}-{}-", share.share.get(), share.volume.get()),
+            own_suffix: format!("-{}.tsv", rand::random::<u64>()),
         }
     }
 
-    /// Returns the file that has the line. After a failure, only the memory has the event.
+    /// The files that earlier spools of this share have left. The call blocks.
+    pub(crate) fn leftovers(&self) -> io::Result<Vec<PathBuf>> {
+        let entries = match fs::read_dir(&self.folder) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+            entries => entries?,
+        };
+        let mut paths = Vec::new();
+        for entry in entries {
+            let name = entry?.file_name().to_string_lossy().into_owned();
+            if name.starts_with(&self.share_prefix) && !name.ends_with(&self.own_suffix) {
+                paths.push(self.folder.join(name));
+            }
+        }
+        Ok(paths)
+    }
+}
+
+impl Spool {
+    pub(crate) fn new(names: FileNames) -> Spool {
+        Spool { names, present: Weak::new(), present_bytes: 0, is_failing: false, backlog: VecDeque::new() }
+    }
+
+    /// Puts files from [`FileNames::leftovers`] at the front of the backlog.
+    pub(crate) fn adopt(&mut self, mut paths: Vec<PathBuf>) {
+        paths.sort();
+        for path in paths.into_iter().rev() {
+            let file = Arc::new(SpoolFile { path, file: Mutex::default() });
+            self.backlog.push_front((file, BACKLOG_ROOM.try_acquire().ok()));
+        }
+    }
+
+    /// Returns the file that has the line, or None after a failure.
     pub(crate) fn append(&mut self, micros: u64, line: &str) -> Option<Arc<SpoolFile>> {
         let appended = self.try_append(micros, line);
-        if let Err(error) = &appended {
-            // The failed write may have left half a line, so the next event begins a new file.
-            self.present = Weak::new();
-            if !self.is_failing {
-                tracing::warn!(folder = %self.folder.display(), %error, "cannot keep a local copy of audit events, so a kill would lose the last ones");
-            }
+        if let Err(error) = &appended
+            && !self.is_failing
+        {
+            let folder = self.names.folder.display();
+            tracing::warn!(%folder, %error, "cannot keep a local copy of audit events, so a kill would lose the last ones");
         }
         self.is_failing = appended.is_err();
         appended.ok()
+    }
+
+    /// Appends an event that the memory does not keep. False if there is no room for it.
+    pub(crate) fn defer(&mut self, micros: u64, line: &str) -> bool {
+        let Ok(room) = BACKLOG_ROOM.try_acquire() else { return false };
+        let Some(file) = self.append(micros, line) else { return false };
+        if self.backlog.back().is_none_or(|(last, _)| !Arc::ptr_eq(last, &file)) {
+            self.backlog.push_back((file, Some(room)));
+        }
+        true
+    }
+
+    pub(crate) fn has_backlog(&self) -> bool {
+        !self.backlog.is_empty()
+    }
+
+    /// Takes the oldest file of the backlog, which then gets no further lines.
+    pub(crate) fn next_of_backlog(&mut self) -> Option<Arc<SpoolFile>> {
+        let (file, _) = self.backlog.pop_front()?;
+        if self.present.as_ptr() == Arc::as_ptr(&file) {
+            self.end_file(&file);
+        }
+        Some(file)
     }
 
     fn try_append(&mut self, micros: u64, line: &str) -> io::Result<Arc<SpoolFile>> {
@@ -82,52 +150,33 @@ impl Spool {
             Some(present) => present,
             None => self.begin_file(micros)?,
         };
-        if let Some(mut file) = present.file.as_ref()
-            && let Err(error) = file.write_all(line.as_bytes())
-        {
+        let written = present.file.lock().as_mut().map_or(Err(ErrorKind::NotFound.into()), |file| file.write_all(line.as_bytes()));
+        self.present_bytes += line.len();
+        // A failed write may have left half a line, so the next event begins a new file.
+        if written.is_err() || self.present_bytes >= FILE_BYTES {
+            self.end_file(&present);
+        }
+        if let Err(error) = written {
             // A full disk would otherwise get an empty file for each event.
             present.release();
             return Err(error);
-        }
-        self.present_bytes += line.len();
-        if self.present_bytes >= FILE_BYTES {
-            self.present = Weak::new();
         }
         Ok(present)
     }
 
     fn begin_file(&mut self, micros: u64) -> io::Result<Arc<SpoolFile>> {
-        DirBuilder::new().recursive(true).mode(0o700).create(&self.folder)?;
-        let path = self.folder.join(format!("{}{micros}.tsv", self.own_prefix));
+        let FileNames { folder, share_prefix, own_suffix } = &self.names;
+        DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        let path = folder.join(format!("{share_prefix}{micros}{own_suffix}"));
         let file = File::options().append(true).create_new(true).mode(0o600).open(&path)?;
-        let present = Arc::new(SpoolFile { path, file: Some(file) });
+        let present = Arc::new(SpoolFile { path, file: Mutex::new(Some(file)) });
         self.present = Arc::downgrade(&present);
         self.present_bytes = 0;
         Ok(present)
     }
 
-    /// The files that earlier writers to this share have left, each with its text. The call blocks.
-    pub(crate) fn leftovers(&self) -> io::Result<Vec<(Arc<SpoolFile>, String)>> {
-        let entries = match fs::read_dir(&self.folder) {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-            entries => entries?,
-        };
-        let mut leftovers = Vec::new();
-        for entry in entries {
-            let entry = entry?;
-            let name = entry.file_name().to_string_lossy().into_owned();
-            if name.starts_with(&self.share_prefix) && !name.starts_with(&self.own_prefix) {
-                let path = entry.path();
-                match fs::read(&path) {
-                    Ok(bytes) => {
-                        leftovers.push((Arc::new(SpoolFile { path, file: None }), String::from_utf8_lossy(&bytes).into_owned()))
-                    }
-                    Err(error) => {
-                        tracing::warn!(path = %path.display(), %error, "cannot read a file with audit events that may not be stored")
-                    }
-                }
-            }
-        }
-        Ok(leftovers)
+    fn end_file(&mut self, present: &SpoolFile) {
+        *present.file.lock() = None;
+        self.present = Weak::new();
     }
 }

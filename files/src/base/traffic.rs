@@ -116,7 +116,9 @@ impl Traffic {
         for ((user, address), recent) in self.clients.lock().iter() {
             let sums = recent.report(0);
             if sums.requests > 0 {
-                let (user, address, share) = (user.clone(), address.to_string(), share.to_owned());
+                let user = user.clone();
+                let address = address.to_string();
+                let share = share.to_owned();
                 active.push(pb::ClientTraffic { user, address, share, sums: Some(sums) });
             }
         }

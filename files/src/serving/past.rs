@@ -39,14 +39,14 @@ impl Shares {
         let service = self.service().ok_or(Error::Unavailable)?;
         // The operator names no place to copy from, and so can restore only what the search shows.
         let search = Search::new(share, &self.settings, path, "").map_err(|_| NotRestored::NoVersion)?.exactly();
-        let version = find(&search, order.version, path.rsplit('\\').next().unwrap_or(path)).await?;
+        let version = find(&search, order.version, path).await?;
         restore(share, service, &version, order).await
     }
 }
 
-/// The version with an id. An empty id takes the newest, and prefers one with exactly this `name`.
-async fn find(search: &Search, id: &str, name: &str) -> Result<StoredVersion, NotRestored> {
-    let rank = |version: &StoredVersion| (version.is_spelled(name), version.last_seen());
+/// The version with an id. An empty id takes the newest, and prefers one with exactly this `path`.
+async fn find(search: &Search, id: &str, path: &str) -> Result<StoredVersion, NotRestored> {
+    let rank = |version: &StoredVersion| (version.is_spelled(path), version.last_seen());
     let mut newest: Option<StoredVersion> = None;
     let mut problem = None;
     let mut next = Some(Cursor::default());

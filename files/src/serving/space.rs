@@ -45,7 +45,9 @@ fn warning_of(quotas: &BTreeMap<String, u64>) -> Option<String> {
     let mut full: Vec<_> = quotas.iter().filter(|(_, percent)| **percent >= WARNS_AT_PERCENT).collect();
     full.sort_by_key(|(_, percent)| std::cmp::Reverse(**percent));
     let mut named: Vec<String> = full.iter().take(NAMED_MAX).map(|(name, percent)| format!("{name} at {percent} %")).collect();
-    named.extend((full.len() > NAMED_MAX).then(|| format!("and {} more", full.len() - NAMED_MAX)));
+    if full.len() > NAMED_MAX {
+        named.push(format!("and {} more", full.len() - NAMED_MAX));
+    }
     let advice = "Raise the quota, or have files deleted; recycle bins count too";
     (!full.is_empty()).then(|| format!("a quota is full or nearly so: {}. {advice}", named.join(", ")))
 }
@@ -157,7 +159,8 @@ impl Shares {
             if quotas.contains_key(&name) {
                 continue;
             }
-            let (volume, path) = (share.volume.clone(), SmbPath::parse(path)?);
+            let volume = share.volume.clone();
+            let path = SmbPath::parse(path)?;
             match share.run(Cost::Long, move || volume.open_existing(&path)?.quotas()).await {
                 Err(storage::Error::NotFound | storage::Error::PathNotFound | storage::Error::AccessDenied) => {}
                 nearest_first => quotas.extend(nearest_first?.first().map(|quota| (name, percent_of(*quota)))),

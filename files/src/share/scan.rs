@@ -41,7 +41,7 @@ struct Count {
 }
 
 fn sid_of(owner: &StoredOwner) -> Option<Sid> {
-    let stored = Sid::decode(&Descriptor::stored(&owner.descriptor).owner).filter(|_| !owner.descriptor.is_empty());
+    let stored = if owner.descriptor.is_empty() { None } else { Sid::decode(&Descriptor::stored(&owner.descriptor).owner) };
     stored.or(owner.uid.map(|uid| UnixId::User(uid).sid()))
 }
 
@@ -126,7 +126,8 @@ impl Share {
     pub(crate) async fn scan(self: &Arc<Self>, ids: &Ids) -> storage::Result<()> {
         let config = self.config();
         let fixed = top(config.fixed_top(), None).ok_or(storage::Error::InvalidName)?;
-        let (begun, started) = (identity::domain::now(), Instant::now());
+        let begun = identity::domain::now();
+        let started = Instant::now();
         let mut count = Count {
             walk: TreeWalk::new(SmbPath::default().below(&fixed)),
             folder: None,
@@ -141,7 +142,8 @@ impl Share {
             if self.is_withdrawn() {
                 return Err(storage::Error::Unavailable);
             }
-            let (volume, slice) = (self.volume.clone(), Instant::now());
+            let volume = self.volume.clone();
+            let slice = Instant::now();
             let is_complete;
             (is_complete, count) = self.run(Cost::Long, move || Ok((count.advance(&volume)?, count))).await?;
             if is_complete {
@@ -187,7 +189,8 @@ impl Share {
 
     /// The last scan of any node. A damaged one counts as none, so that the next scan replaces it.
     pub(crate) async fn last_scan(&self) -> storage::Result<Option<pb::SpaceScan>> {
-        let (volume, id) = (self.volume.clone(), self.config().share.get());
+        let volume = self.volume.clone();
+        let id = self.config().share.get();
         self.run(Cost::Long, move || Ok(volume.stored_scan(id)?.and_then(|bytes| pb::SpaceScan::decode(&bytes[..]).ok()))).await
     }
 }

@@ -12,7 +12,7 @@ use crate::decode::{OnFile, Operation, Range};
 use crate::state::StateId;
 use crate::status::Result;
 
-/// What a client gives up.
+/// The state that a client gives up.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Forgotten {
     OpenOrDelegation(StateId),
@@ -21,11 +21,11 @@ pub(super) enum Forgotten {
 
 impl Forgotten {
     pub(super) fn by(operation: &Operation) -> Option<Forgotten> {
-        match operation {
-            Operation::File(OnFile::Close(state) | OnFile::ReturnDelegation(state)) => Some(Forgotten::OpenOrDelegation(*state)),
-            Operation::File(OnFile::Unlock { state, range }) => Some(Forgotten::Lock(*state, *range)),
-            _ => None,
+        if let Operation::File(OnFile::Unlock { state, range }) = operation {
+            return Some(Forgotten::Lock(*state, *range));
         }
+        let Operation::File(OnFile::Close(state) | OnFile::ReturnDelegation(state)) = operation else { return None };
+        Some(Forgotten::OpenOrDelegation(*state))
     }
 }
 

@@ -158,7 +158,8 @@ impl Open {
         self.ask(caller, &write).await?;
         // Last, so that the data is as new as for a read.
         source.ask(caller, &Operation::Read { range: Some(ByteRange::new(from, length)) }).await?;
-        let (source_handle, extents) = (Arc::clone(&source.handle), run.to_vec());
+        let source_handle = Arc::clone(&source.handle);
+        let extents = run.to_vec();
         let is_always_sparse = self.is_always_sparse();
         let copy = move |handle: &Handle| {
             if !is_always_sparse {

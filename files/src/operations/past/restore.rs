@@ -61,7 +61,7 @@ pub enum NotRestored {
     #[error("its old permissions give rights that today's do not; an administrator can allow old rights")]
     WiderRights,
     /// The version's own permissions may be open, because its folders have protected it.
-    #[error("today's folders above it admit users whom its former ones kept out; an administrator can allow old rights")]
+    #[error("today's folders above it may admit users whom its former ones kept out; an administrator can allow old rights")]
     WiderFolder,
     /// A user could otherwise have a file put into a folder that the user may not write.
     #[error(
@@ -72,7 +72,7 @@ pub enum NotRestored {
     #[error("a client has the present file open; close that, or restore beside it")]
     InUse,
     /// For a POSIX client that is another file.
-    #[error("the present file is spelled '{0}', and may be another one; restore beside it")]
+    #[error("the present entry is spelled '{0}', and may be another one; restore beside it")]
     OtherSpelling(String),
     /// The operator counts on the share's bins.
     #[error("the present file cannot go to the recycle bin, because of a quota or a full disk; restore beside it")]
@@ -147,7 +147,9 @@ pub(crate) async fn restore(
     let today = share.for_node(Vec::new());
     let source = match version.snapshot {
         Some(seconds) => {
-            let (live, path, resolve) = (Arc::clone(&today), version.stored.clone(), service.settings.resolver());
+            let live = Arc::clone(&today);
+            let path = version.stored.clone();
+            let resolve = service.settings.resolver();
             Arc::new(share.run(Cost::Long, move || live.as_of(seconds, &path, &resolve)).await?.0)
         }
         None => Arc::clone(&today),
@@ -192,7 +194,7 @@ impl Restore<'_> {
 
         let name = &item.name()?.clone();
         let target = match present {
-            Some(Present { path, kind: Some(Kind::Directory), .. }) if self.order.replaces => path,
+            Some(Present { path, kind: Some(Kind::Directory), .. }) if self.order.replaces => item.if_spelled_alike(path)?,
             Some(_) if self.order.replaces => return Err(NotRestored::OtherKind(name.to_string())),
             Some(_) | None => {
                 // No client could reach a copy beside a user's home, so the copy of a home goes
@@ -221,7 +223,8 @@ impl Restore<'_> {
 
     /// Makes the missing folders above the version as they were. Returns today's path of the last.
     async fn provide_parents(&self) -> Result<SmbPath> {
-        let (stored, original) = (self.version.stored.names(), self.version.original.names());
+        let stored = self.version.stored.names();
+        let original = self.version.original.names();
         let mut folder = SmbPath::default();
         for depth in 1..original.len() {
             // A path in a bin has two more names than the original, `.recycle` and the user's. So
@@ -242,6 +245,9 @@ impl Restore<'_> {
     /// Returns the folder's path, and true if this call has made it.
     async fn provide_folder(&self, item: &Item) -> Result<(SmbPath, bool)> {
         match self.present_entry(item).await? {
+            Some(Present { path, kind: Some(Kind::Directory), .. }) if self.order.replaces => {
+                Ok((item.if_spelled_alike(path)?, false))
+            }
             Some(Present { path, kind: Some(Kind::Directory), .. }) => Ok((path, false)),
             Some(_) => Err(NotRestored::OtherKind(item.name()?.to_string())),
             None => {
@@ -336,7 +342,8 @@ impl Restore<'_> {
         }
         let item = |(former, entry): (Name, storage::TreeEntry)| {
             let is_exact = spellings[&former.folded()] > 1;
-            let (stored, original) = (folder.stored.join(&entry.name), folder.original.join(&former));
+            let stored = folder.stored.join(&entry.name);
+            let original = folder.original.join(&former);
             (
                 Item { stored, original, folder: target.clone(), is_exact, is_audited: folder.is_audited },
                 entry.kind == Some(Kind::Directory),

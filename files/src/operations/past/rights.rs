@@ -96,8 +96,8 @@ impl Comparison<'_> {
         Ok(has_narrowed && acl_gives_more(&former_acl, &of_new_entry, true))
     }
 
-    /// True if the version's folders have kept somebody out whom today's folders let pass. A user
-    /// could otherwise make a folder with a lost one's name, and have its files restored into it.
+    /// True if the version's folders may have kept somebody out whom today's folders let pass. A
+    /// user could otherwise make a folder with a lost one's name, and have its files restored into it.
     pub(super) fn has_lost_protection(&self, today: &Share) -> storage::Result<bool> {
         let config = today.config();
         let acl = |own: &[u8], above: &[Vec<u8>], kind| Descriptor::kept(own).completed(&config, above, kind);
@@ -107,10 +107,18 @@ impl Comparison<'_> {
         if !today.volume.is_unix() && !acl(&own, former, self.version.kind()).has_unix_rules() {
             return Ok(false);
         }
+        // Only the folders below a bin are copies of former ones.
+        let known = self.depth_in_bin.map_or(former.len(), |depth| depth.saturating_sub(1));
+        if self.depth_in_bin.is_some() {
+            for copy in std::iter::successors(self.version.path().parent(), SmbPath::parent).take(known) {
+                if self.version.volume().open_existing(&copy)?.has_had_other_permissions()? {
+                    return Ok(true);
+                }
+            }
+        }
+        // The restore makes the missing folders as they were.
         let (missing, nearest) = nearest_entry(today, &self.original.parent().unwrap_or_default())?;
         let present = nearest.with_above()?;
-        // Only the folders below a bin are copies of former ones. The restore makes the missing ones.
-        let known = self.depth_in_bin.map_or(former.len(), |depth| depth.saturating_sub(1));
         let former_depths = (0..former.len()).rev().take(known).skip(missing);
         let mut pairs = former_depths.zip((0..present.len()).rev());
         Ok(pairs.any(|(before, now)| {

@@ -78,7 +78,7 @@ impl Cursor {
         }
         let wrong = || BadSearch("the search cannot go on from there: start it again".to_owned());
         let [source, folder, name] = *text.split('/').collect::<Vec<_>>() else { return Err(wrong()) };
-        let snapshot = (source != "bins").then(|| source.parse()).transpose().map_err(|_| wrong())?;
+        let snapshot = if source == "bins" { None } else { Some(source.parse().map_err(|_| wrong())?) };
         Ok(Cursor { snapshot, folder: folder.split_terminator('\\').map(str::to_owned).collect(), name: name.to_owned() })
     }
 
@@ -119,14 +119,17 @@ impl StoredVersion {
         format!("{:012x}", hash.finish() >> 16)
     }
 
-    /// True if it had exactly this name, in this case.
-    pub(crate) fn is_spelled(&self, name: &str) -> bool {
-        self.original.file_name().is_some_and(|own| own.host_text() == name)
+    /// True if its path has ended with exactly these names, in this case.
+    pub(crate) fn is_spelled(&self, path: &str) -> bool {
+        self.original.names().iter().rev().zip(path.rsplit('\\')).all(|(own, typed)| own.host_text() == typed)
     }
 
     /// The last time at which it is known to have had its place, in seconds since 1970.
     pub(crate) fn last_seen(&self) -> i64 {
-        self.snapshot.filter(|_| self.bin.is_none()).unwrap_or_else(|| seconds_of(self.stat.changed))
+        match self.snapshot {
+            Some(seconds) if self.bin.is_none() => seconds,
+            Some(_) | None => seconds_of(self.stat.changed),
+        }
     }
 
     pub(crate) fn describe(&self, share: &ShareSpec) -> pb::FileVersion {
@@ -198,7 +201,9 @@ impl Search {
         // CephFS can have snapshots of the folders toward the target.
         let toward =
             SmbPath::default().below(&self.target.iter().map_while(|name| Name::exact(name.as_bytes()).ok()).collect::<Vec<_>>());
-        let (volume, path, resolve) = (self.share.volume.clone(), toward.clone(), self.settings.resolver());
+        let volume = self.share.volume.clone();
+        let path = toward.clone();
+        let resolve = self.settings.resolver();
         let snapshots = self.share.run(Cost::Long, move || volume.snapshot_times(&path, &resolve)).await?;
         let is_left = |snapshot: &Option<i64>| from.snapshot.is_none_or(|from| snapshot.is_some_and(|seconds| seconds <= from));
 
@@ -230,16 +235,10 @@ impl Search {
 
     async fn source(&self, snapshot: Option<i64>, toward: &SmbPath) -> storage::Result<Arc<Share>> {
         let Some(seconds) = snapshot else { return Ok(Arc::clone(&self.share)) };
-        let (share, toward, resolve) = (Arc::clone(&self.share), toward.clone(), self.settings.resolver());
+        let share = Arc::clone(&self.share);
+        let toward = toward.clone();
+        let resolve = self.settings.resolver();
         self.share.run(Cost::Long, move || Ok(Arc::new(share.as_of(seconds, &toward, &resolve)?.0))).await
-    }
-
-    /// The names that a folder had, and the bin that has it. A bin stands for its share's top.
-    fn original<'a>(&self, folder: &'a [Name]) -> (Vec<Name>, Option<&'a Name>) {
-        match bins_in(folder, &self.neighbours) {
-            Some(depth) => ([&folder[..depth], folder.get(depth + 2..).unwrap_or_default()].concat(), folder.get(depth + 1)),
-            None => (folder.to_vec(), None),
-        }
     }
 
     /// True if one of the path and the target leads to the other.
@@ -247,9 +246,9 @@ impl Search {
         names.iter().zip(&self.target).all(|(name, typed)| means(typed, name.as_str()) || means(typed, &name.host_text()))
     }
 
-    fn enters(&self, folder: &SmbPath, is_snapshot: bool) -> bool {
+    /// `original` has the names that the folder had before a deletion.
+    fn enters(&self, folder: &SmbPath, original: &[Name], is_snapshot: bool) -> bool {
         let names = folder.names();
-        let (original, _) = self.original(names);
         let may_have_bins = || self.neighbours.iter().any(|share| share.may_have_top_at_or_below(names));
         let is_toward = original.len() < self.target.len();
         let is_wanted = if original.len() < names.len() {
@@ -259,7 +258,7 @@ impl Search {
         } else {
             may_have_bins()
         };
-        is_wanted && self.is_above_or_below_target(&original)
+        is_wanted && self.is_above_or_below_target(original)
     }
 }
 
@@ -286,15 +285,44 @@ impl Walk {
         Ok(true)
     }
 
+    fn open<'a>(source: &'a Share, path: &SmbPath) -> storage::Result<Option<TreeFolder<'a>>> {
+        let in_source = source.view.version.as_ref().map_or(Some(path.clone()), |version| version.path_in_snapshot(path));
+        source.volume.tree_folder(&in_source.ok_or(storage::Error::NotFound)?)
+    }
+
+    /// The names that a folder had, and the bin that has it. A bin stands for its share's top.
+    fn original<'a>(&self, folder: &'a [Name]) -> storage::Result<(Vec<Name>, Option<&'a Name>)> {
+        let Some(bins) = bins_in(folder, &self.search.neighbours) else { return Ok((folder.to_vec(), None)) };
+        let mut original = folder[..bins].to_vec();
+        for (depth, name) in folder.iter().enumerate().skip(bins + 2) {
+            let may_have_number = name.as_str().contains(" (");
+            if may_have_number && let Some(parent) = Walk::open(&self.source, &SmbPath::default().below(&folder[..depth]))? {
+                original.push(parent.name_before_bin(name)?);
+            } else {
+                original.push(name.clone());
+            }
+        }
+        Ok((original, folder.get(bins + 1)))
+    }
+
     fn read_folder(&mut self, path: &SmbPath) -> storage::Result<()> {
         let source = Arc::clone(&self.source);
-        let in_source = source.view.version.as_ref().map_or(Some(path.clone()), |version| version.path_in_snapshot(path));
-        let Some(folder) = source.volume.tree_folder(&in_source.ok_or(storage::Error::NotFound)?)? else { return Ok(()) };
+        let Some(folder) = Walk::open(&source, path)? else { return Ok(()) };
         let entries = folder.entries()?;
         let is_snapshot = self.from.snapshot.is_some();
-        self.folders.enter(path, &entries, |below| self.from.reaches(below) && self.search.enters(below, is_snapshot));
+        let mut wanted = BTreeSet::new();
+        for entry in entries.iter().filter(|entry| entry.kind == Some(Kind::Directory)) {
+            let below = path.join(&entry.name);
+            // The walk reports an error when it comes to that folder.
+            let enters =
+                || self.original(below.names()).map_or(true, |(original, _)| self.search.enters(&below, &original, is_snapshot));
+            if self.from.reaches(&below) && enters() {
+                wanted.insert(entry.name.as_str());
+            }
+        }
+        self.folders.enter(path, &entries, |below| below.file_name().is_some_and(|name| wanted.contains(name.as_str())));
 
-        let (original, bin) = self.search.original(path.names());
+        let (original, bin) = self.original(path.names())?;
         let has_versions = bin.is_some() || is_snapshot && original.len() == path.names().len();
         if !has_versions || original.len() + 1 < self.search.target.len() {
             return Ok(());

@@ -212,6 +212,9 @@ impl Shares {
         }
 
         problems.dedup();
+        for node in self.nodes_with_unstored_events(config.volume) {
+            problems.push(format!("{node} cannot store its last events of share '{}' yet: see the share's warning", config.name));
+        }
         if all.missing_changes > 0 {
             let count = all.missing_changes;
             problems.push(format!(

@@ -4,6 +4,7 @@
 //! again after a failure. The search shows equal lines once.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -15,7 +16,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::base::Cost;
 use crate::base::event_queue::{AuditEvent, QueuedEvent, WAITING_BYTES_MAX, now_micros};
-use crate::base::event_spool::{Spool, SpoolFile};
+use crate::base::event_spool::{FileNames, SpoolFile};
 use crate::base::registration::Concern;
 use crate::serving::{Shares, Slot};
 use crate::share::Share;
@@ -28,6 +29,10 @@ const SYNC_PAUSE: Duration = Duration::from_secs(1);
 const FILE_BYTES: usize = 4 << 20;
 /// How long events wait for the names of their uids.
 const NAMES_WITHIN: Duration = Duration::from_secs(1);
+/// A write that takes longer gives the share a warning.
+const STORED_WITHIN: Duration = Duration::from_secs(10);
+/// The start of that warning, by which other nodes recognise it too.
+const NOT_STORED: &str = "the node cannot store its audit log, and keeps the last events itself";
 const EXPIRE_EVERY: Duration = Duration::from_secs(3600);
 
 /// The state of this node's writing to one share.
@@ -133,7 +138,7 @@ impl Shares {
     pub(in crate::serving) async fn store_events(&self, slot: &Slot) {
         let queue = &slot.registration.events;
         if let Some(folder) = &self.audit_spool
-            && let Err(error) = queue.attach(Spool::new(folder, &slot.config())).await
+            && let Err(error) = queue.attach(FileNames::new(folder, &slot.config())).await
         {
             tracing::warn!(folder = %folder.display(), %error, "cannot read the audit events from before the node's start; its next start tries again");
         }
@@ -144,21 +149,46 @@ impl Shares {
             }
             let share = slot.await_working().await;
             if writer.unsynced_bytes < WAITING_BYTES_MAX {
-                for QueuedEvent { event, copy } in self.completed(queue.take(), &share.config().name).await {
+                for QueuedEvent { event, copy } in self.completed(queue.take().await, &share.config().name).await {
                     let text = event.line();
                     writer.unsynced_bytes += text.len();
                     writer.unsynced.push_back(Line { micros: event.micros, text, copy });
                 }
             }
-            let failure = writer.step(&share).await.err();
-            let warning = |error| format!("the node cannot store its audit log, and keeps the last events itself: {error}");
-            share.warn(Concern::Audit, failure.map(warning));
+            let failure = {
+                let mut step = pin!(writer.step(&share));
+                if let Ok(done) = timeout(STORED_WITHIN, &mut step).await {
+                    done.err()
+                } else {
+                    share.warn(Concern::Audit, Some(format!("{NOT_STORED}: the storage does not answer")));
+                    step.await.err()
+                }
+            };
+            share.warn(Concern::Audit, failure.map(|error| format!("{NOT_STORED}: {error}")));
             drop(share);
             sleep(if failure.is_some() { SYNC_PAUSE } else { WRITE_PAUSE }).await;
-            if writer.written == writer.unsynced.len() {
+            if writer.written == writer.unsynced.len() && !queue.has_more() {
                 timeout(SYNC_PAUSE / 4, queue.has_news.notified()).await.ok();
             }
         }
+    }
+
+    /// The nodes that have events for this volume which they cannot store.
+    pub(super) fn nodes_with_unstored_events(&self, volume: VolumeId) -> BTreeSet<String> {
+        let mut nodes = BTreeSet::new();
+        let members = self.members().unwrap_or_default();
+        for slot in self.iter().filter(|slot| slot.config().volume == volume) {
+            if slot.registration.warnings.lock().contains_key(&Concern::Audit) {
+                nodes.extend(self.running.get().map(|running| running.node.clone()));
+            }
+            for member in members.iter() {
+                let mut problems = member.share(slot.config().share).into_iter().flat_map(|status| &status.problems);
+                if problems.any(|problem| problem.starts_with(NOT_STORED)) {
+                    nodes.insert(member.name.clone());
+                }
+            }
+        }
+        nodes
     }
 
     /// Adds the node, the share, and the name of each uid to the events. The node looks the names

@@ -230,7 +230,10 @@ impl Handle {
                 self.copy_folder(&here, &path, original)?;
             }
             here = here.enter(&name)?.0;
-            self.update_copy(&here, &path, original)?;
+            if !exists && name.as_str() != folder.as_str() {
+                xattr::set(&here, FORMER_NAME_XATTR, folder.host_bytes())?;
+            }
+            self.update_copy(&here, &path, original, !exists)?;
         }
         let path = path.join(&first_usable(&here, name, false)?.0);
         self.volume.check_length(&path).map(|()| Link { folder: here.id, path })
@@ -272,14 +275,18 @@ impl Handle {
 }
 
 /// The first of the [names for](names_for) an entry that is free, or that a folder has if `takes_folder`. Also returns true in the second case.
-fn first_usable(folder: &Directory, name: &Name, takes_folder: bool) -> Result<(Name, bool)> {
-    for name in names_for(name) {
+fn first_usable(folder: &Directory, wanted: &Name, takes_folder: bool) -> Result<(Name, bool)> {
+    for name in names_for(wanted) {
         let name = name?;
         match folder.find(&name)? {
             None if !folder.hides(&name) => return Ok((name, false)),
-            // A folder whose name differs in case can have other permissions.
+            // A folder whose name differs in case can have other permissions. One with a number may
+            // stand for a folder with or without that number.
             Some((found, facts))
-                if takes_folder && found.as_str() == name.as_str() && identity::file_type(&facts) == FileType::Directory =>
+                if takes_folder
+                    && found.as_str() == name.as_str()
+                    && identity::file_type(&facts) == FileType::Directory
+                    && name_before_bin(&path_of(folder).join(found.on_host()), &found)?.as_str() == wanted.as_str() =>
             {
                 return Ok((found, true));
             }

@@ -39,7 +39,7 @@ pub struct TreeFolder<'a> {
 pub struct TreeEntry {
     /// Its name.
     pub name: Name,
-    /// None for a special file.
+    /// The kind is None for a special file.
     pub kind: Option<Kind>,
 }
 

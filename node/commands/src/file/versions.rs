@@ -9,6 +9,7 @@ use serde::Serialize;
 use tenure_common::exit::Failure;
 use tenure_common::output::{Report, count, print, printable, table};
 use tenure_common::status::past::{Restored, Version};
+use tenure_sdk::AdminError;
 
 use crate::consent::{Consent, confirmed};
 use crate::remote::{Remote, answering_node, cluster};
@@ -82,7 +83,8 @@ pub(super) async fn list(asked: &FileVersions) -> Result<(), Failure> {
     let patient = cluster.clone().within(STORAGE_WITHIN);
     let mut request =
         pb::SearchVersionsRequest { path: asked.path.clone(), text: asked.find.clone().unwrap_or_default(), after: String::new() };
-    let (mut found, mut ids) = (Versions::default(), BTreeSet::new());
+    let mut found = Versions::default();
+    let mut ids = BTreeSet::new();
     loop {
         let page =
             cluster.repeating(|endpoint| patient.search_versions(endpoint, request.clone())).await.map_err(Failure::unanswered)?;
@@ -122,7 +124,15 @@ pub(super) async fn restore(asked: &FileRestore) -> Result<(), Failure> {
     };
     // The command asks once, because a repeat would make a second copy.
     let endpoint = answering_node(&cluster).await?;
-    let restored = Restored::from(cluster.clone().within(RESTORE_WITHIN).restore_file(&endpoint, request).await?);
+    let restored = match cluster.clone().within(RESTORE_WITHIN).restore_file(&endpoint, request).await {
+        Err(AdminError::Unknown(why)) => {
+            let advice = "Look for it, and for names with 'restoring-' or 'unfinished restore', before you restore again";
+            return Err(Failure::Unavailable(format!(
+                "the version may be restored in whole or in part. {advice}. The cause: {why}"
+            )));
+        }
+        answer => Restored::from(answer?),
+    };
     print(&restored, asked.remote.output)?;
     fail_with(&restored.problems, format!("the restore has left out {}", count(restored.left_out, "file")))
 }

@@ -27,7 +27,9 @@ fn are_on_ceph(folders: &[PathBuf]) -> Result<Vec<bool>, String> {
 impl CatalogNode {
     /// Notes a folder that the change makes, and each new size that the storage does not enforce.
     pub(super) async fn note_slips_of_storage(&self, draft: &mut Draft, new_folder: Option<&Path>) {
-        let (mut sized, mut folders, mut made) = (Vec::new(), Vec::new(), None);
+        let mut sized = Vec::new();
+        let mut folders = Vec::new();
+        let mut made = None;
         for (before, after) in draft.changed() {
             let Some(share) = after.filter(|record| record.kind == Kind::Share) else { continue };
             let Some(folder) = folder_of(share) else { continue };

@@ -75,7 +75,8 @@ impl HelpDeskService for Service {
     }
 
     async fn change_own_password(&self, request: Request<pb::ChangeOwnPasswordRequest>) -> Answer<pb::ChangeOwnPasswordResponse> {
-        let (node, peer) = (Arc::clone(&self.0), rpc::caller().address.unwrap_or(self.0.config.listen));
+        let node = Arc::clone(&self.0);
+        let peer = rpc::caller().address.unwrap_or(self.0.config.listen);
         // The change goes on if the caller leaves, so that the audit log gets it.
         rpc::for_caller(async move { node.change_own_password(peer, request.get_ref()).await }).await.map(Response::new)
     }

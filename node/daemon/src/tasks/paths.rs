@@ -7,12 +7,15 @@ use std::time::Duration;
 
 use rpc::NearShares as _;
 use rpc::proto::v1 as pb;
-use tenure_catalog::{HELP_DESK_SINCE, Record, quoted};
+use tenure_catalog::{Record, quoted};
 use tenure_common::output::some_of;
 use tenure_common::status::file_path::{self, listed};
 use tonic::Status;
 
 use crate::catalog::CatalogNode;
+
+/// The rule level from which every node reads a path as a client would.
+const NODES_READ_PATHS_SINCE: u32 = 28;
 
 /// How long another node may take to look into its shares.
 const FOUND_WITHIN: Duration = Duration::from_secs(8);
@@ -77,7 +80,7 @@ impl CatalogNode {
             None => pb::FindFileResponse::default(),
         };
         // A node of commit b4a1d849 reads a path without regard to inner shares and homes.
-        if self.coordinator.progress().borrow().rule_level < HELP_DESK_SINCE {
+        if self.coordinator.progress().borrow().rule_level < NODES_READ_PATHS_SINCE {
             return match self.front() {
                 Some(_) => Ok(found.places),
                 None => Err(Status::unavailable("until all nodes are upgraded, only one with an SMB server can read a path")),

@@ -46,7 +46,9 @@ async fn search(
     visit: &Visit<'_>,
     mut request: pb::SearchVersionsRequest,
 ) -> Result<(Vec<Version>, pb::SearchVersionsResponse), Status> {
-    let (mut versions, mut problems, mut ids) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let mut versions = Vec::new();
+    let mut problems = Vec::new();
+    let mut ids = BTreeSet::new();
     let begun = Instant::now();
     loop {
         let mut page = Box::pin(visit.site.node().search_versions(request.clone())).await?;

@@ -162,7 +162,8 @@ async fn waiting_clients(visit: &Visit<'_>, share: &str) -> Result<Markup, Statu
     let members = node.members().await?;
     let asked = join_all(members.iter().map(|member| clients_of(node, member, share)));
     let (answers, sessions) = tokio::join!(asked, clients::sessions_at(visit, None));
-    let (mut clients, mut problems) = (Vec::new(), Vec::new());
+    let mut clients = Vec::new();
+    let mut problems = Vec::new();
     for (member, answer) in members.iter().zip(answers) {
         match answer {
             Ok(own) => clients.extend(own.clients.into_iter().map(|client| (member.node.to_string(), client))),

@@ -54,6 +54,14 @@ impl Item {
         self.original.file_name().ok_or(NotRestored::WholeShare)
     }
 
+    /// Returns a present entry's path, unless the entry's name differs in case.
+    pub(super) fn if_spelled_alike(&self, present: SmbPath) -> Result<SmbPath> {
+        match present.file_name() {
+            Some(spelling) if spelling != self.name()? => Err(NotRestored::OtherSpelling(spelling.to_string())),
+            Some(_) | None => Ok(present),
+        }
+    }
+
     fn case(&self) -> Case {
         if self.is_exact { Case::Exact } else { Case::Ignored }
     }
@@ -206,18 +214,13 @@ impl Restore<'_> {
         if former.as_ref().is_some_and(|present| present.kind != Some(Kind::File)) {
             return Err(NotRestored::OtherKind(item.name()?.to_string()));
         }
-        if let Some(spelling) = former.as_ref().and_then(|present| present.path.file_name())
-            && spelling != item.name()?
-        {
-            return Err(NotRestored::OtherSpelling(spelling.to_string()));
-        }
         let config = self.named.config();
         let top = item.folder.names().get(..config.top.len()).unwrap_or(item.folder.names());
         let with_bins = self.named.for_node(top.to_vec());
         for name in item.names() {
             let from = copy.run(caller, Cost::Long, storage::Handle::present_link).await?;
             let path = match &former {
-                Some(present) => present.path.clone(),
+                Some(present) => item.if_spelled_alike(present.path.clone())?,
                 None => item.folder.join(&name?),
             };
             let to = Link { folder: from.folder, path: path.clone() };
@@ -248,7 +251,8 @@ impl Restore<'_> {
         {
             return Ok(present.path);
         }
-        let (volume, folder) = (self.today.volume.clone(), item.folder.clone());
+        let volume = self.today.volume.clone();
+        let folder = item.folder.clone();
         let folder = self.today.run(Cost::Long, move || Ok(volume.open_exact(&folder)?.id())).await?;
         let owners = version.has_owner.then_some(version.owners);
         let new = NewSpecial { kind: version.kind, target: version.target.clone(), owners, mode: Some(version.mode) };

@@ -5,7 +5,7 @@ use std::os::fd::AsFd;
 
 use lease::FileId;
 
-use super::MARK_XATTR;
+use super::{DOUBTFUL, MARK_XATTR};
 use crate::base::attributes::Attributes;
 use crate::base::error::{Error, Result};
 use crate::base::formats::unix_rights::{UnixChange, UnixRights};
@@ -20,7 +20,7 @@ use crate::volume::metadata::records::Extra;
 /// A copy has the id of its bin as its mark. Any other folder there may be another user's, whose
 /// permissions have to stay.
 fn is_copy(folder: impl AsFd, bin: FileId) -> Result<bool> {
-    Ok(xattr::get(folder, MARK_XATTR)?.is_some_and(|mark| mark == bin.to_bytes()))
+    Ok(xattr::get(folder, MARK_XATTR)?.is_some_and(|mark| mark.starts_with(&bin.to_bytes())))
 }
 
 impl Handle {
@@ -31,20 +31,35 @@ impl Handle {
         xattr::set(parent.enter(path.file_name().ok_or(Error::PathNotFound)?)?.0, MARK_XATTR, &self.id.to_bytes())
     }
 
-    /// Gives a copy in this bin the permissions that its original has now.
-    pub(super) fn update_copy(&self, copy: &Directory, path: &SmbPath, original: &[u8]) -> Result<()> {
-        if copy.descriptor()? == original || !is_copy(copy, self.id)? {
+    /// Gives a copy in this bin the permissions that its original has now. Unless the copy is new,
+    /// its mark then tells that its files may have had other permissions above them.
+    pub(super) fn update_copy(&self, copy: &Directory, path: &SmbPath, original: &[u8], is_new: bool) -> Result<()> {
+        let before = copy.descriptor()?;
+        if before == original || !is_copy(copy, self.id)? {
             return Ok(());
         }
         let handle = Some(self.volume.open_file(path, false)?).filter(|handle| handle.id == copy.id).ok_or(Error::PathNotFound)?;
+        handle.take_permissions(original)?;
+        if !is_new && handle.extra(Extra::SecurityDescriptor)? != before {
+            xattr::set(copy, MARK_XATTR, &[&self.id.to_bytes(), DOUBTFUL].concat())?;
+        }
+        Ok(())
+    }
+
+    /// True if this copy in a bin has had other permissions since it was made.
+    pub fn has_had_other_permissions(&self) -> Result<bool> {
+        Ok(xattr::get(&self.file, MARK_XATTR)?.is_some_and(|mark| mark.len() > self.id.to_bytes().len()))
+    }
+
+    fn take_permissions(&self, original: &[u8]) -> Result<()> {
         if !self.volume.is_unix() {
-            return handle.set_extra(Extra::SecurityDescriptor, original);
+            return self.set_extra(Extra::SecurityDescriptor, original);
         }
         let rights = UnixRights::decode(original);
         // A cancelled ACL is copied as that, because it still counts on a share with `lists_only`.
         let has_valid_acl = !rights.is_cancelled && !rights.descriptor.is_empty();
-        handle.change_unix_rights(|_| Ok(UnixChange::to(rights)))?;
-        if has_valid_acl { Ok(()) } else { handle.cancel_descriptor() }
+        self.change_unix_rights(|_| Ok(UnixChange::to(rights)))?;
+        if has_valid_acl { Ok(()) } else { self.cancel_descriptor() }
     }
 
     /// True if this is a folder that a node has made in a bin. `above` has the permissions of the
