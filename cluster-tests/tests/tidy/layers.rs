@@ -37,7 +37,13 @@ const CONFINED: [(&str, &str, &[&str], &str); 12] = [
     ("smb/src/", "tenure_sdk::Server;", &[], "only the file service asks the lease table"),
     ("smb/src/", "CallError", &[], "only the file service asks the lease table"),
     ("files/src/", "NtStatus", &[], "the file service has its own errors"),
-    ("files/src/", "spawn_blocking", &["serving/queries.rs"], "file work goes through `Share::run`, and leaves Raft its threads"),
+    // The spool of audit events lies beside the Raft log, and must work while its share hangs.
+    (
+        "files/src/",
+        "spawn_blocking",
+        &["serving/queries.rs", "base/event_queue.rs", "base/event_spool.rs"],
+        "file work goes through `Share::run`, and leaves Raft its threads",
+    ),
     (
         "files/src/",
         "block_in_place",
