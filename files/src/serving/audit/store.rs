@@ -148,6 +148,12 @@ impl Shares {
                 queue.has_news.notified().await;
             }
             let share = slot.await_working().await;
+            if share.volume.is_read_only() {
+                // Events from before stay on the node until the share is writable again.
+                drop(share);
+                sleep(SYNC_PAUSE).await;
+                continue;
+            }
             if writer.unsynced_bytes < WAITING_BYTES_MAX {
                 for QueuedEvent { event, copy } in self.completed(queue.take().await, &share.config().name).await {
                     let text = event.line();
