@@ -207,7 +207,8 @@ impl EventQueue {
         self.has_news.notify_one();
     }
 
-    /// Copies all further events to a spool, and queues those that earlier spools have left.
+    /// From now on the queue copies each event to a local file. It also queues the events in the
+    /// local files from before a restart.
     pub(crate) async fn attach(&self, names: FileNames) -> std::io::Result<()> {
         self.state.lock().spool = Some(Spool::new(names.clone()));
         let leftovers = tokio::task::spawn_blocking(move || names.leftovers()).await??;
@@ -236,7 +237,8 @@ impl EventQueue {
             }
             Err(error) => {
                 tracing::warn!(?file, %error, "cannot read a file with audit events; the node's next start tries again");
-                // Events in memory may have the last other references, and would delete the file.
+                // The file is deleted with its last reference. This one is leaked, so that the
+                // unread events stay on the disk.
                 std::mem::forget(file);
             }
         }

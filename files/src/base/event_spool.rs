@@ -122,7 +122,8 @@ impl Spool {
         appended.ok()
     }
 
-    /// Appends an event that the memory does not keep. False if there is no room for it.
+    /// Puts an event into the backlog, where it waits only on the disk. Returns false if the
+    /// backlog or the disk is full.
     pub(crate) fn defer(&mut self, micros: u64, line: &str) -> bool {
         let Ok(room) = BACKLOG_ROOM.try_acquire() else { return false };
         let Some(file) = self.append(micros, line) else { return false };

@@ -290,7 +290,8 @@ impl Walk {
         source.volume.tree_folder(&in_source.ok_or(storage::Error::NotFound)?)
     }
 
-    /// The names that a folder had, and the bin that has it. A bin stands for its share's top.
+    /// Returns the path that a folder had before a deletion, and the name of its bin if it is in
+    /// one. The paths below a bin repeat those below the share's top.
     fn original<'a>(&self, folder: &'a [Name]) -> storage::Result<(Vec<Name>, Option<&'a Name>)> {
         let Some(bins) = bins_in(folder, &self.search.neighbours) else { return Ok((folder.to_vec(), None)) };
         let mut original = folder[..bins].to_vec();

@@ -140,7 +140,7 @@ impl Handle {
         match mark.strip_suffix(DOUBTFUL) {
             Some(bin) if !is_doubtful => xattr::set(&self.file, MARK_XATTR, bin),
             None if is_doubtful => match xattr::set(&self.file, MARK_XATTR, &[&mark, DOUBTFUL].concat()) {
-                // A file without a mark proves nothing either.
+                // Removing the mark needs no room, and a restore distrusts an unmarked file too.
                 Err(Error::DiskFull) => xattr::remove(&self.file, MARK_XATTR),
                 set => set,
             },

@@ -55,7 +55,8 @@ pub(super) async fn run(visit: &Visit<'_>, form: &Fields) -> Result<Outcome, Sta
         done.push_front(form.id);
         done.truncate(DONE_FORMS_MAX);
     };
-    // A restore goes on after its browser has left, so it counts from its start.
+    // A restore goes on after its browser has left. So the node notes its form as done before it
+    // begins, or a double click would make a second copy.
     let is_restore = form.action() == Some(Action::Restore);
     if visit.site.node().applied().has_made(form.id) || done_forms.lock().contains(&form.id) {
         return Ok(Outcome::Done(if is_restore { failure(RESTORE_REPEATED) } else { success(REPEATED, &[]) }));
