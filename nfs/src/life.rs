@@ -1,6 +1,6 @@
 //! The clients and sessions of one incarnation of the node's file service, and how they end.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -297,11 +297,9 @@ impl Life {
                 }
             }
         }
-        let superseded = superseded_shares(&before, &now);
         let mut checks = Vec::new();
         for client in self.all_clients() {
             self.close_unexported(&client).await;
-            self.revoke(&client, |part| superseded.contains(&part.share)).await;
             // A mount below the share's new level cannot even close its files. The level of an
             // adopted open is unknown, but a Kerberos client can close such an open as the machine.
             let is_too_weak = |part: &Part| {
@@ -356,17 +354,6 @@ impl Life {
 
 fn keys_of(shares: &Shares) -> BTreeMap<u64, Arc<ShareSpec>> {
     shares.iter().map(|slot| (slot.config().share.get(), slot.config())).collect()
-}
-
-/// The former shares whose files are now served as another volume. The table keeps volumes apart,
-/// so the locks on such a share would no longer stop a rival.
-fn superseded_shares(before: &BTreeMap<u64, Arc<ShareSpec>>, now: &BTreeMap<u64, Arc<ShareSpec>>) -> BTreeSet<u64> {
-    let overlap = |one: &ShareSpec, other: &ShareSpec| one.path.starts_with(&other.path) || other.path.starts_with(&one.path);
-    let is_superseded = |id: &u64, former: &ShareSpec| match now.get(id) {
-        Some(present) => present.volume != former.volume,
-        None => now.values().any(|other| other.volume != former.volume && overlap(former, other)),
-    };
-    before.iter().filter(|(id, former)| is_superseded(id, former)).map(|(id, _)| *id).collect()
 }
 
 /// Closes one open in the table.

@@ -80,12 +80,19 @@ def check_a_lock_outlasts_the_removal() -> None:
         add_again("allow=alice")
         until("the lock has ended", lambda: rival_locks("nfs4.2") == OK)
 
-        # A lock that could not stop the clients of a new share ends, and its holder is told.
+        # These locks could not stop the clients of a new share, so their holders must not go on.
         cluster.do("share", "set", "data", "allow=")
-        holder = linux.call(os.open, held["nfs4.2"] / "nfs-last", os.O_RDWR | os.O_CREAT)
-        linux.call(guest_calls.lock, holder)
+        holders_of_lock = [linux.call(os.open, point / f"last-{name}", os.O_RDWR | os.O_CREAT) for name, point in held.items()]
+        for descriptor in holders_of_lock:
+            linux.call(guest_calls.lock, descriptor)
         cluster.do("share", "remove", "data")
+        # No node that has seen the removal is left.
+        for node in NODES:
+            with cluster.fault("kill", node):
+                pass
         cluster.do("share", "add", "second", "--path", host)
+        cluster.do("share", "remove", "second")
         add_again()
-        equal(rival_locks("nfs-last"), OK)
-        assert linux.error(guest_calls.write, holder, b"late") in ("EIO", "EBADF", "ESTALE")
+        equal([rival_locks(f"last-{name}") for name in held], [OK, OK])
+        equal([linux.error(guest_calls.write, descriptor, b"late") for descriptor in holders_of_lock], ["ESTALE", "ESTALE"])
+        equal(linux.run(f"cat {linux.mount(f'{V4}:/data', 'vers=4.2,nosharecache')}/nfs3"), "after kill")

@@ -163,6 +163,7 @@ impl Draft {
         let mut written: Vec<Record> = self.written(Kind::Share).cloned().collect();
         written.sort_by(|one, other| one.name.cmp(&other.name));
         let mut ids: BTreeSet<u64> = ids.into_keys().collect();
+        let mut resumed = Vec::new();
         for share in written {
             if share.demands_early_answers() && share.flag(key::CONTINUOUSLY_AVAILABLE) {
                 return Err(Refusal::Invalid(format!(
@@ -174,22 +175,34 @@ impl Draft {
             if share.text(key::ID).is_some() {
                 continue;
             }
-            let former_id = self.former_self(&share).and_then(|former| former.parsed::<u64>(key::ID));
-            if let Some(id) = former_id
+            if let Some(id) = self.id_to_resume(&share)
                 && ids.insert(id)
             {
+                resumed.push(share.name.clone());
                 self.put(share.with(key::ID, id));
             } else {
-                let cluster = self.single(Kind::Cluster);
-                let id =
-                    (cluster.parsed("next_share").unwrap_or(FIRST_ID)..u64::MAX).find(|id| !ids.contains(id)).unwrap_or_default();
-                ids.insert(id);
-                self.put(cluster.with("next_share", id + 1));
-                self.put(share.with(key::ID, id));
+                self.give_new_id(share, &mut ids);
             }
         }
         self.nest_shares()?;
+        // A share that comes back into another volume has left its locks in the former one. Its new
+        // id can move the shares inside it too.
+        while let Some(position) = resumed.iter().position(|name| self.has_other_volume_than_before(name)) {
+            let share = self.existing(Kind::Share, &resumed.swap_remove(position))?;
+            self.give_new_id(share, &mut ids);
+            self.nest_shares()?;
+        }
+        self.note_superseded_shares();
         self.check_snapshots()
+    }
+
+    /// `ids` has all that are in use.
+    fn give_new_id(&mut self, share: Record, ids: &mut BTreeSet<u64>) {
+        let cluster = self.single(Kind::Cluster);
+        let id = (cluster.parsed("next_share").unwrap_or(FIRST_ID)..u64::MAX).find(|id| !ids.contains(id)).unwrap_or_default();
+        ids.insert(id);
+        self.put(cluster.with("next_share", id + 1));
+        self.put(share.with(key::ID, id));
     }
 }
 

@@ -225,6 +225,19 @@ fn a_share_that_comes_back_with_its_name_and_path_has_its_id() {
 }
 
 #[test]
+fn a_share_gets_a_new_id_if_its_files_have_been_in_another_volume() {
+    let id_after = |commands: &[&str]| Table::after(commands).list(Kind::Share, "a", "id").concat();
+    let [add, remove] = ["share add a path=/srv/x/a", "share remove a"];
+    for other in ["share add b path=/srv/x/a", "share add b path=/srv/x", "share add b path=/srv/x/a/below"] {
+        assert_eq!(id_after(&[add, remove, other, "share remove b", add]), "1003", "{other}");
+    }
+    assert_eq!(id_after(&[add, remove, "share add b path=/srv/x/beside", add]), "1001");
+    let outer = "share add b path=/srv/x";
+    assert_eq!(id_after(&[outer, add, remove, add]), "1002");
+    assert_eq!(id_after(&[outer, add, remove, "share remove b", add]), "1003");
+}
+
+#[test]
 fn a_wrong_change_is_refused_with_its_cause() {
     let mut table = Table::after(ALL);
     let before = table.export(true);

@@ -4,11 +4,17 @@
 //! A rename could otherwise open files or empty recycle bins without a word.
 //!
 //! A share that comes back with its name and path gets its id again, because NFS handles have it.
+//! NFS clients then also go on with their locks. But the table keeps volumes apart, so a lock has
+//! stopped nobody while its file was served as another volume. In that case the share gets a new
+//! id, and its clients get ESTALE.
 
-use super::{Draft, Kind, Record, key};
+use super::{Draft, Kind, Record, folder_of, key};
 
 /// How many former shares the catalog remembers.
 const VACATED_MAX: usize = 2048;
+
+/// The key of a former share whose files have been served as another volume since.
+const SUPERSEDED: &str = "superseded";
 
 impl Draft {
     /// Notes the folders that shares leave in this change. `now` is in seconds since 1970.
@@ -43,6 +49,39 @@ impl Draft {
         }
     }
 
+    /// The id that a new share takes over from its former self, unless another volume has had its
+    /// files meanwhile.
+    pub(super) fn id_to_resume(&self, share: &Record) -> Option<u64> {
+        let former = self.former_self(share).filter(|former| former.text(SUPERSEDED).is_none())?;
+        former.parsed(key::ID)
+    }
+
+    /// True if the new share of this name lies in another volume than its former self.
+    pub(super) fn has_other_volume_than_before(&self, name: &str) -> bool {
+        let Some(share) = self.get(Kind::Share, name) else { return false };
+        self.former_self(&share).is_some_and(|former| volume_of(&former) != volume_of(&share))
+    }
+
+    /// Marks the former shares whose files a share of this change serves as another volume.
+    pub(super) fn note_superseded_shares(&mut self) {
+        let is_new = |(before, after): (Option<Record>, Option<&Record>)| {
+            let after = after.filter(|after| after.kind == Kind::Share)?;
+            let has_moved = before.is_none_or(|before| before.text(key::PATH) != after.text(key::PATH));
+            if has_moved { Some((folder_of(after)?, volume_of(after))) } else { None }
+        };
+        let newcomers: Vec<_> = self.changed().filter_map(is_new).collect();
+        if newcomers.is_empty() {
+            return;
+        }
+        for former in self.all(Kind::Vacated) {
+            let Some(left) = folder_of(&former) else { continue };
+            let mut overlapping = newcomers.iter().filter(|(folder, _)| folder.starts_with(&left) || left.starts_with(folder));
+            if overlapping.any(|(_, volume)| *volume != volume_of(&former)) {
+                self.put(former.with(SUPERSEDED, true));
+            }
+        }
+    }
+
     /// The last share that has left the path which this share gets in this change.
     pub(super) fn predecessor(&self, share: &Record) -> Option<Record> {
         let path = share.text(key::PATH)?;
@@ -69,6 +108,11 @@ impl Draft {
         // The catalog finds a record in any case, but paths differ by case.
         self.get(Kind::Vacated, path).filter(|folder| folder.name == path)
     }
+}
+
+/// The id of the outermost share around this one, or else its own.
+fn volume_of(share: &Record) -> Option<u64> {
+    share.parsed("inside").or_else(|| share.parsed(key::ID))
 }
 
 /// The name of the record for a share that was not the last to leave its folder.
