@@ -67,7 +67,7 @@ share = [{{ id = 1, name = "share", path = "/var/share", permissions = "{permiss
 chown tenure /var/share /etc/tenure/users
 cd /run/units
 sed s,/usr/bin/tenure,/var/tenure, {package}/tenure.service >tenure.service
-cp {package}/*.conf /run
+cp {package}/*.conf /run && rm /run/devices.conf
 printf '%s\\n' [Unit] DefaultDependencies=no [Service] StandardOutput=append:/run/log ReadWritePaths=/var/share \\
     {{AmbientCapabilities,CapabilityBoundingSet}}=CAP_NET_BIND_SERVICE >tenure.service.d/shares.conf
 mount -t tmpfs none /tmp
@@ -93,7 +93,7 @@ POOL = f"""
 
 # The node has run as the user tenure before it gets the drop-in, as on docs/from-samba.md.
 UNIX_PERMISSIONS = """
-    until grep -s unix-permissions.conf /run/log; do sleep 0.2; done
+    until grep -s 'node privileges unix' /run/log; do sleep 0.2; done
     echo alice:x:61001:61001::/:/bin/false >>/etc/passwd
     install -d -m 2770 -o 61001 -g 62001 /var/share/team
     chmod 755 /var/share
@@ -172,7 +172,7 @@ def check_the_drop_in_under_systemd() -> None:
 
 def check_unix_permissions_under_systemd() -> None:
     with on_machines() as files, under_systemd(113, files, "unix", UNIX_PERMISSIONS) as own:
-        until("the node says what it lacks", lambda: "unix-permissions.conf" in (own / "output").read_text())
+        until("the node says what it lacks", lambda: "node privileges unix" in (own / "output").read_text())
         client = connected(V4)
         client.mkdir("team\\made")
         client.put("team\\made\\file", b"new")

@@ -145,16 +145,38 @@ def check_the_quick_start() -> None:
         equal(first.do("find /var/lib/tenure/data -maxdepth 1 -type d -perm /077"), "")
 
 
+def check_a_newcomer_gets_the_clusters_user() -> None:
+    def drop_ins(where: Machine) -> list[str]:
+        return where.do("ls /etc/systemd/system/tenure.service.d").split()
+
+    with installed(4) as (first, second, third, other):
+        (token,) = tokens_in(first.do("tenure init && systemctl enable --now tenure"))
+        second.do("sed -i s/^tenure:x:987:/tenure:x:986:/ /etc/passwd")
+        second.do(f"tenure join {token}")
+        equal((second.do("id -u tenure").strip(), drop_ins(second)), ("987", ["cluster.conf"]))
+        third.do("sed -i s/^tenure:x:987:/tenure:x:986:/ /etc/passwd; echo rival:x:987:987::/:/bin/false >>/etc/passwd")
+        third.refused(f"tenure join {first.do('tenure token').strip()}", "uid 987, which the user rival has")
+
+        # A document that leaves the server out keeps the setting.
+        first.do("tenure server set node_privileges=unix,quotas")
+        first.do("echo '[[group]]' >/var/lib/catalog; echo 'name = \"staff\"' >>/var/lib/catalog; tenure apply --yes /var/lib/catalog")
+        other.do(f"tenure join {first.do('tenure token').strip()}")
+        equal(drop_ins(other), ["cluster.conf", "quotas.conf", "unix-permissions.conf"])
+
+
 def check_tokens_and_certificates() -> None:
     with installed(4) as (first, second, third, other):
         (token,) = tokens_in(first.do("tenure init --certificate-lifetime 24s && systemctl enable --now tenure"))
-        first.refused("tenure init", "has a node already")
+        first.refused("tenure init --cluster other", "has a node already")
+        again = json.loads(first.do("tenure init -o json"))
+        equal((again["changed"], again["node"], "token" in again), (False, "n1", False))
         second.refused(f"tenure join {token[:40]}", "no whole token")
         # Another cluster of the same name, whose token leads to the first one.
         (foreign,) = tokens_in(first.do("tenure init --listen 10.0.0.1:7201 --config /var/lib/other.toml --state /var/lib/other"))
         second.refused(f"tenure join {foreign[:72]}{token[72:]}", "does not prove")
         second.refused(f"tenure join {token[:8]}AAAA{token[12:]}", "the token is unknown")
         second.do(f"tenure join {token} && systemctl enable --now tenure")
+        equal(json.loads(second.do(f"tenure join {token} -o json"))["changed"], False)
         third.refused(f"tenure join {token}", "the token is unknown, used")
         until("the second node is a learner", lambda: first.roles() == ["voter", "learner"])
         third.do(f"tenure join {second.do('tenure token').strip()} && systemctl enable --now tenure")

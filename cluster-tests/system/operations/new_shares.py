@@ -2,6 +2,7 @@
 
 import os
 import stat
+from pathlib import Path
 
 from harness.client import CREATE
 from harness.cluster import AS_ROOT, AS_USER, DENIED, EXPORTED, WORKS, Cluster, put
@@ -48,7 +49,7 @@ def check_each_purpose_gives_a_working_share() -> None:
         has(cluster.do("share", "add", "tried", "--purpose", "office", "--dry-run"), f"{cluster.root}/tried")
         for cause, *arguments in [
             ("has files already", "old", "--purpose", "office"),
-            ("exists already", "office", "--purpose", "office"),
+            ("exists already", "office", "--purpose", "office", "read_only=true"),
             ("is no purpose", "new", "--purpose", "ofice"),
             ("--group is empty", "new", "--group", ""),
             ("names no group", "new", "--group", ","),
@@ -63,6 +64,31 @@ def check_each_purpose_gives_a_working_share() -> None:
         ]:
             cluster.refused(cause, "share", "add", *arguments)
         equal(sorted(os.listdir(cluster.root)), before)
+
+
+def check_a_script_can_run_twice() -> None:
+    def document(*paths: str) -> str:
+        return "partial = true\n" + "".join(f'[[share]]\nname = "{path.replace("/", "-")}"\npath = "{cluster.root / path}"\n' for path in paths)
+
+    def changes(*command: str | Path) -> list[bool]:
+        return [cluster.json(*command)["changed"] for _ in range(2)]
+
+    with Cluster() as cluster:
+        cluster.form(2)
+        cluster.do("group", "add", "staff", "members=alice")
+        equal(changes("share", "add", "office", "--purpose", "office", "--group", "Staff", "--in", cluster.root), [True, False])
+        equal(changes("share", "add", "plain", "--path", put(cluster.root / "plain", None), "read_only=true"), [True, False])
+        cluster.refused("exists already", "share", "add", "plain", "--path", cluster.root / "plain", "read_only=false")
+
+        file = put(cluster.own / "catalog.toml", document("made", "made/inner"))
+        has(cluster.do("apply", file, "--dry-run"), f"{cluster.root}/made")
+        assert not (cluster.root / "made").exists()
+        equal(changes("apply", file, "--yes"), [True, False])
+        has(cluster.smbclient("made-inner", node=2), WORKS)
+
+        file.write_text(document("refused", "far/below"))
+        cluster.fails("far", "apply", file, "--yes")
+        assert not (cluster.root / "refused").exists()
 
 
 def check_a_node_without_root_makes_a_share_for_linux() -> None:

@@ -1,6 +1,8 @@
 //! Keeps a node from serving a share whose permissions are lost, or whose Unix permissions it
 //! cannot keep.
 
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 use std::sync::LazyLock;
 
 use policy::{Permissions, ShareSpec};
@@ -21,13 +23,26 @@ pub(super) fn refusal(share: &ShareSpec, established: bool) -> storage::Result<O
     }
     if !may_chown() {
         let refusal = "permissions = \"unix\" needs a node that runs as root with CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER and \
-                       CAP_FSETID: copy /usr/share/tenure/unix-permissions.conf to /etc/systemd/system/tenure.service.d";
+                       CAP_FSETID: run tenure node privileges unix on its machine";
         return Ok(Some(refusal.to_owned()));
     }
     if !established {
         Volume::keep_creation_time(&share.path)?;
     }
     Ok(None)
+}
+
+/// Says so if the node's uid is the reason why it cannot use a share's folder. It blocks.
+pub(super) fn other_uid(folder: &Path) -> Option<String> {
+    let own = rustix::process::geteuid().as_raw();
+    // The caller reports its own error if neither can be seen.
+    let owner = folder.join(".tenure").symlink_metadata().or_else(|_| folder.metadata()).ok()?.uid();
+    let advice = match owner {
+        _ if owner == own || may_chown() => return None,
+        0 => "give the folder to the node's user, or run tenure node privileges unix on each machine",
+        _ => "all nodes need the same uid, which tenure node privileges sets on a machine",
+    };
+    Some(format!("the node runs as uid {own}, and the folder or its .tenure belongs to uid {owner}: {advice}"))
 }
 
 /// True if this process can change a file's owner, and still change that file. FUSE daemons look at

@@ -134,7 +134,13 @@ async fn run(
             Ok(None) => {}
             Err(error) => {
                 let path = &slot.config().path;
-                let problem = format!("its folder {} cannot be used: {}", path.display(), Abilities::explain_error(path, error));
+                let mut problem =
+                    format!("its folder {} cannot be used: {}", path.display(), Abilities::explain_error(path, error));
+                if error == storage::Error::AccessDenied
+                    && let Ok(Some(cause)) = supervisor.on_path(|path| Ok(permissions::other_uid(path))).await
+                {
+                    problem = format!("{problem}; {cause}");
+                }
                 supervisor.report(State { problems: vec![problem], ..State::default() });
             }
         }

@@ -70,7 +70,7 @@ impl Share {
     }
 
     pub(crate) fn warn_of_quotas(&self, error: Option<storage::Error>) {
-        let remedy = "copy /usr/share/tenure/quotas.conf to /etc/systemd/system/tenure.service.d";
+        let remedy = "run tenure node privileges quotas on its machine";
         let warning =
             |error| format!("clients do not see their disk quotas, because the node cannot read them ({error}): {remedy}");
         self.warn(Concern::Quotas, error.map(warning));

@@ -12,6 +12,7 @@ pub(crate) mod declared;
 pub(crate) mod entries;
 pub(crate) mod folder;
 mod folder_time;
+pub(crate) mod former_user;
 pub(crate) mod hidden_folder;
 pub(crate) mod late_errors;
 pub(crate) mod mount_table;

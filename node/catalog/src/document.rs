@@ -28,6 +28,18 @@ pub struct Document {
     pub(super) records: Vec<(Kind, pb::CatalogRecord)>,
 }
 
+impl Document {
+    /// The name and the folder of each share that has a path.
+    pub fn share_folders(&self) -> impl Iterator<Item = (&str, std::path::PathBuf)> {
+        let shares = self.records.iter().filter(|(kind, _)| *kind == Kind::Share);
+        shares.filter_map(|(_, share)| {
+            let path = share.settings.iter().rfind(|setting| setting.key == crate::key::PATH.name)?.values.first()?;
+            let folder = crate::folder_of(&Record::new(Kind::Share, &share.name).with(crate::key::PATH, path.trim()))?;
+            Some((share.name.as_str(), folder))
+        })
+    }
+}
+
 /// The whole catalog. It has password hashes and the keytab only with `secrets`.
 pub fn write(catalog: &Catalog, secrets: bool) -> String {
     let mut text = "# tenure apply removes the records of these kinds that this file lacks.\n".to_owned();

@@ -14,7 +14,7 @@ use super::text::trimmed_name;
 use super::{Draft, Kind, Record, Refusal, Type, key, quoted, values};
 
 /// The keys that keep their values if a document leaves them out.
-const KEPT_IF_OMITTED: [&str; 12] = [
+const KEPT_IF_OMITTED: [&str; 14] = [
     "id",
     "sid",
     "uid",
@@ -27,6 +27,8 @@ const KEPT_IF_OMITTED: [&str; 12] = [
     "literal_path",
     "unix_files",
     "audit_keep",
+    key::NODE_UID.name,
+    key::NODE_PRIVILEGES.name,
 ];
 
 /// How a setting changes a list.
@@ -38,11 +40,13 @@ pub(super) enum How {
 }
 
 impl Draft {
-    /// Adds a record. A user that exists gets the settings, as in a file of users.
+    /// Adds a record. A user that exists gets the settings, as in a file of users. A share that has
+    /// the settings already stays as it is, so that a script can run twice.
     pub fn add(&mut self, asked: &pb::CatalogRecord) -> Result<(), Refusal> {
         let (kind, name) = (Kind::named(&asked.kind)?, trimmed_name(&asked.name));
         match self.get(kind, name) {
             Some(record) if kind == Kind::User => self.write(record, &asked.settings),
+            Some(record) if kind == Kind::Share && has_settings(&record, &asked.settings) => Ok(()),
             Some(record) => Err(Refusal::Conflict(format!("{record} exists already: tenure {} set changes it", kind.name()))),
             None => self.write(values::named(kind, name).map_err(Refusal::Invalid)?, &asked.settings),
         }
@@ -93,6 +97,14 @@ impl Draft {
         let gone: Vec<Record> = described.filter(|record| !listed.contains(&record.place())).collect();
         for record in &gone {
             self.delete(record.kind, &record.name);
+        }
+        // The machines stay as they are, so a document without the server keeps their settings.
+        if let Some(server) = gone.iter().find(|record| record.kind == Kind::Server) {
+            for key in [key::NODE_UID, key::NODE_PRIVILEGES].into_iter().filter(|key| server.text(key).is_some()) {
+                let mut kept = self.single(Kind::Server);
+                kept.set_list(key, server.list(key).to_vec());
+                self.put(kept);
+            }
         }
         self.forget(&gone, &document.kinds);
         // The keys `groups` of the users count too.
@@ -149,6 +161,24 @@ impl Draft {
         self.put(record);
         Ok(members)
     }
+}
+
+/// True if these settings name a record's path, and would change none of its keys.
+fn has_settings(record: &Record, settings: &[pb::CatalogSetting]) -> bool {
+    let Ok(settings) = settings.iter().map(|setting| read(record.kind, setting)).collect::<Result<Vec<_>, _>>() else {
+        return false;
+    };
+    let mut changed = record.clone();
+    for Setting { key, how, values, .. } in &settings {
+        changed.set_list(*key, changed_list(key, changed.list(*key), *how, values.clone()));
+    }
+    let is_equal = |setting: &Setting| {
+        // The catalog spells a name as its account does.
+        let spelled = |item: &String| if setting.of_type == Type::Names { case::fold(item) } else { item.clone() };
+        let [before, after] = [record, &changed].map(|one| one.list(setting.key).iter().map(spelled).collect::<BTreeSet<_>>());
+        before == after
+    };
+    settings.iter().any(|setting| setting.key == key::PATH.name) && settings.iter().all(is_equal)
 }
 
 fn read(kind: Kind, setting: &pb::CatalogSetting) -> Result<Setting, String> {

@@ -169,6 +169,10 @@ pub const UNKNOWN_USERS_AS_GUESTS: &Flag = &Flag::new("unknown_users_as_guests",
 pub const VIEWERS: &Key = &Key::new("viewers", Type::Names);
 /// Of the server: these may also close files there, and give ordinary users new passwords.
 pub const HELP_DESK: &Key = &Key::new("help_desk", Type::Names);
+/// Of the server: the uid of the user `tenure` on every node's machine.
+pub const NODE_UID: &Key = &Key::new("node_uid", Type::UnixId);
+/// Of the server: the drop-ins that every node's service has.
+pub const NODE_PRIVILEGES: &Key = &Key::new("node_privileges", Type::Choices(&["unix", "quotas", "devices"]));
 /// Of the domain.
 pub const WINBIND: &Flag = &Flag::new("winbind", false);
 /// Of the domain.

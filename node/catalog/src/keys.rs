@@ -143,6 +143,8 @@ const OF_SERVER: &[(&str, Type)] = &[
     key::UNKNOWN_USERS_AS_GUESTS.item(),
     (key::VIEWERS.name, key::VIEWERS.of_type),
     (key::HELP_DESK.name, key::HELP_DESK.of_type),
+    (key::NODE_UID.name, key::NODE_UID.of_type),
+    (key::NODE_PRIVILEGES.name, key::NODE_PRIVILEGES.of_type),
 ];
 const OF_DOMAIN: &[(&str, Type)] = &[
     ("keytab", Type::Keytab),

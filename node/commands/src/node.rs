@@ -1,5 +1,7 @@
 //! `tenure node`.
 
+mod privileges;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -38,6 +40,8 @@ pub enum Node {
     },
     /// Let a drained node serve again
     Resume(NodeOne),
+    /// Set the nodes' privileges, and restart this machine's node with them; run it on one machine after the other
+    Privileges(privileges::NodePrivileges),
 }
 
 /// The arguments of the subcommands of `tenure node` that concern one node.
@@ -148,6 +152,7 @@ async fn endpoint_of(cluster: &Admin, node: NodeId) -> Result<String, Failure> {
 pub(crate) async fn run(verb: &Node) -> Result<(), Failure> {
     let (one, wanted, force) = match verb {
         Node::List(remote) => return list_members(remote).await,
+        Node::Privileges(asked) => return privileges::run(asked).await,
         Node::Drain { one, force, until_resume: false } => (one, Wanted::Drained, *force),
         Node::Drain { one, force, until_resume: true } => (one, Wanted::DrainedUntilResume, *force),
         Node::Resume(one) => (one, Wanted::Serving, false),

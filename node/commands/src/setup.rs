@@ -1,6 +1,7 @@
 //! `tenure init`, `tenure join` and `tenure restore`: the certificates and the configuration of this machine's node.
 
 mod restore;
+pub(crate) mod service;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
@@ -16,7 +17,7 @@ use tenure_catalog::authority::{self, CertificateFile};
 use tenure_common::config::OPERATOR_FOLDER;
 use tenure_common::config::{DEFAULT_FILE, LocalNode, Period};
 use tenure_common::credentials;
-use tenure_common::credentials::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, Token};
+use tenure_common::credentials::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, NodeUser, Token};
 use tenure_common::exit::Failure;
 use tenure_common::output::{self, Format, Report};
 use tokio::net::TcpStream;
@@ -24,6 +25,7 @@ use tokio::time::{Instant, sleep, timeout};
 use toml::Value;
 
 pub(crate) use self::restore::{Restore, restore};
+use self::service::{Privilege, is_packaged};
 use crate::fence;
 
 const PORT: u16 = 7101;
@@ -32,9 +34,6 @@ const LIFETIME_MIN: Duration = Duration::from_secs(20);
 /// The time for one try to join, and the pause after it.
 const TRY_WITHIN: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
-/// The unit of the package, and the file that lets it serve shares.
-const UNIT: &str = "/lib/systemd/system/tenure.service";
-const DROP_IN: &str = "/etc/systemd/system/tenure.service.d/cluster.conf";
 
 pub(crate) const DEFAULT_STATE: &str = "/var/lib/tenure";
 
@@ -47,6 +46,12 @@ pub struct Init {
     /// How long the certificates of the nodes last; a node renews its own after a third of that time
     #[arg(long, value_name = "TIME", default_value = "8760h")]
     pub(crate) certificate_lifetime: Period,
+    /// What the nodes may do beyond serving Windows permissions; tenure join copies that
+    #[arg(long, value_name = "LIST", value_delimiter = ',', ignore_case = true)]
+    pub(crate) privileges: Vec<Privilege>,
+    /// The uid of the user tenure on all machines; by default, the one that it has here
+    #[arg(long, value_name = "UID", value_parser = clap::value_parser!(u32).range(1..65534))]
+    pub(crate) uid: Option<u32>,
     #[command(flatten)]
     pub(crate) machine: Machine,
 }
@@ -95,6 +100,8 @@ fn socket(text: &str, port: u16) -> Result<SocketAddr, String> {
 /// A node that is ready to start.
 #[derive(Debug, Serialize)]
 struct SetUp {
+    /// False if an earlier run has set the node up.
+    changed: bool,
     cluster: String,
     node: String,
     listen: SocketAddr,
@@ -109,7 +116,14 @@ struct SetUp {
 
 impl Report for SetUp {
     fn for_people(&self) -> String {
-        let SetUp { cluster, node, listen, config, token, fence_keyring } = self;
+        let SetUp { changed, cluster, node, listen, config, token, fence_keyring } = self;
+        if !changed {
+            return format!(
+                "This machine is {node} of cluster '{cluster}' already, at {listen}. Nothing was changed. To start anew, stop the node, \
+                 and delete {} and the node's state.",
+                config.display()
+            );
+        }
         let start = if is_packaged(config) {
             "systemctl enable --now tenure".to_owned()
         } else {
@@ -123,8 +137,23 @@ impl Report for SetUp {
     }
 }
 
-fn is_packaged(config: &Path) -> bool {
-    config == Path::new(DEFAULT_FILE) && Path::new(UNIT).exists()
+fn unless_missing(result: std::io::Result<()>) -> std::io::Result<()> {
+    result.or_else(|error| if error.kind() == std::io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
+}
+
+/// The node that an earlier run has set up, if it is of the cluster that `is_meant` recognises by
+/// its name and its authorities, and listens where this run asks.
+fn earlier_node(machine: &Machine, is_meant: impl Fn(&str, &str) -> bool) -> Option<SetUp> {
+    let file: toml::Table = std::fs::read(&machine.config).and_then(rpc::text::decode).ok()?.parse().ok()?;
+    let text = |key| file.get(key)?.as_str();
+    let authorities = std::fs::read_to_string(Path::new(text("tls")?).join("ca.crt")).ok()?;
+    let listen = text("listen")?.parse().ok()?;
+    if !is_meant(text("cluster")?, &authorities) || machine.listen.is_some_and(|asked| asked != listen) {
+        return None;
+    }
+    let cluster = text("cluster")?.to_owned();
+    let node = text("node")?.to_owned();
+    Some(SetUp { changed: false, cluster, node, listen, config: machine.config.clone(), token: None, fence_keyring: None })
 }
 
 /// See `tenure init`.
@@ -133,12 +162,20 @@ pub(crate) async fn init(asked: &Init) -> Result<(), Failure> {
     if lifetime < LIFETIME_MIN {
         return Err(Failure::Usage(format!("--certificate-lifetime must be at least {LIFETIME_MIN:?}; the default is a year")));
     }
+    let mut node_user = NodeUser { uid: asked.uid, privileges: service::items_of(&asked.privileges)? };
+    if let Some(earlier) = earlier_node(machine, |cluster, _| cluster == asked.cluster) {
+        return output::print(&earlier, machine.output);
+    }
+    if node_user.uid.is_none() && is_packaged(&machine.config) {
+        node_user.uid = Some(service::own_uid()?);
+    }
     let authority = credentials::new_authority(&asked.cluster)?;
     let listen = machine.listen.map_or_else(|| own_address().map(|ip| SocketAddr::new(ip, PORT)), Ok)?;
     let state = prepare(machine, listen)?;
+    set_up_service(machine, &node_user)?;
     let token = Token::new(&authority, listen.to_string());
     let first_token = (token::hash(&token.secret), identity::domain::now() + token::LASTS.as_secs());
-    let founding = Founding { authority: authority.clone(), lifetime_seconds: lifetime.as_secs(), token: first_token };
+    let founding = Founding { authority: authority.clone(), lifetime_seconds: lifetime.as_secs(), token: first_token, node_user };
     let founding = serde_json::to_string(&founding).expect("it can be written as JSON");
     let files: Vec<_> =
         authority.issue(&[Role::Node(node)], lifetime)?.into_iter().chain([(FOUNDING_FILE, founding, 0o600)]).collect();
@@ -157,6 +194,11 @@ pub(crate) async fn join(asked: &Join) -> Result<(), Failure> {
             "that is no whole token: one begins with tenure1-, and tenure token on a node of the cluster makes one".to_owned(),
         )
     })?;
+    let has_authority =
+        |authorities: &str| authority::pem_blocks(authorities).any(|one| token.is_authority()(&authority::der(one)));
+    if let Some(earlier) = earlier_node(machine, |_, authorities| has_authority(authorities)) {
+        return output::print(&earlier, machine.output);
+    }
     let (key, deadline) = (KeyPair::generate()?, Instant::now() + asked.timeout.0);
     let (listen, state, admission) = loop {
         let problem = match timeout(TRY_WITHIN, ask(machine, &token, &key)).await {
@@ -173,7 +215,8 @@ pub(crate) async fn join(asked: &Join) -> Result<(), Failure> {
         }
         sleep(RETRY_PAUSE).await;
     };
-    let Admission { cluster, node, authority, certificate, members, restore_id } = admission;
+    let Admission { cluster, node, authority, certificate, members, restore_id, node_user } = admission;
+    set_up_service(machine, &node_user).map_err(|failure| Failure::Refused(format!("{failure}. Then join with a new token")))?;
     // The node puts an operator's certificate there once it is a member.
     credentials::write(&state.join("tls").join(OPERATOR_FOLDER), &[])?;
     let restored = restore_id.map(|id| format!("\nrestore_id = {id}")).unwrap_or_default();
@@ -181,6 +224,14 @@ pub(crate) async fn join(asked: &Join) -> Result<(), Failure> {
     let done = write(machine, &state, (&cluster, NodeId::new(node), listen), &join, &files, |text| text)?;
     let fence_keyring = fence::setup::for_new_node(&state).await;
     output::print(&SetUp { fence_keyring, ..done }, machine.output)
+}
+
+/// A drop-in that an operator has copied by hand stays if the cluster asks for no privilege.
+fn set_up_service(machine: &Machine, user: &NodeUser) -> Result<(), Failure> {
+    if !is_packaged(&machine.config) || user.privileges.is_empty() && service::has_unix_privilege() {
+        return Ok(());
+    }
+    service::configure(user)
 }
 
 /// Shows the token to the cluster. The node is to listen on the address from which this machine reaches the cluster, unless the operator names one.
@@ -290,13 +341,20 @@ fn write(
     let finish = || -> std::io::Result<()> {
         give_to_owner(&tls, &state.metadata()?)?;
         if is_packaged(&config) {
-            std::fs::create_dir_all(Path::new(DROP_IN).parent().unwrap_or(Path::new("/")))?;
-            credentials::replace(Path::new(DROP_IN), include_bytes!("../../package/cluster.conf"), 0o644)?;
+            service::allow_serving()?;
         }
         credentials::replace(&config, complete(text).as_bytes(), 0o644)
     };
     finish().map_err(|error| Failure::Refused(format!("cannot write the node's configuration {}: {error}", config.display())))?;
-    Ok(SetUp { cluster: cluster.to_owned(), node: node.to_string(), listen, config, token: None, fence_keyring: None })
+    Ok(SetUp {
+        changed: true,
+        cluster: cluster.to_owned(),
+        node: node.to_string(),
+        listen,
+        config,
+        token: None,
+        fence_keyring: None,
+    })
 }
 
 /// Gives a file or a folder to the owner of the node's state. If that is root, systemd gives all of it to the service's user at the first start.

@@ -108,7 +108,7 @@ pub enum Verb {
     /// Add, remove, list or move the addresses of the pool
     #[command(subcommand)]
     Address(Address),
-    /// List the nodes, drain one before you stop it, or resume it
+    /// List the nodes, drain or resume one, or change their privileges
     #[command(subcommand)]
     Node(Node),
     /// Set up or try the fence that keeps a lost machine from the storage, or confirm one by hand

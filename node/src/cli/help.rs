@@ -2,15 +2,13 @@
 
 use clap::Command;
 
-/// Each task, and its commands.
-const TASKS: [(&str, &[&str]); 7] = [
-    ("Set up a cluster", &["init", "token", "join", "serve"]),
-    (
-        "Manage shares and users",
-        &["share", "user", "group", "web", "address", "domain", "idmap", "export", "apply", "change", "import", "convert"],
-    ),
-    ("Watch the cluster", &["status", "doctor", "top", "watch", "bundle", "state"]),
-    ("Find out who has or has changed a file", &["session", "file", "audit", "lock", "lease", "break", "client"]),
+/// Each task, and its commands. Those of a working day come first.
+const TASKS: [(&str, &[&str]); 8] = [
+    ("Every day", &["status", "share", "user", "group", "file", "audit", "session", "doctor"]),
+    ("Set up a cluster", &["init", "token", "join", "serve", "address", "domain", "idmap", "web"]),
+    ("Change many settings, or move from another server", &["export", "apply", "change", "import", "convert"]),
+    ("Watch the cluster", &["top", "watch", "bundle", "state"]),
+    ("Look into locks and caching", &["lock", "lease", "break", "client"]),
     ("Maintain the nodes", &["node", "member", "leader", "server", "upgrade", "fence", "cert", "snapshot", "restore"]),
     ("Try it on this machine", &["demo", "chaos"]),
     ("About this program", &["version", "completions", "man"]),

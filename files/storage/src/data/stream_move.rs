@@ -37,6 +37,7 @@ impl Handle {
         self.volume.remove_draft(self.id)?;
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let fd = openat(self.volume.streams(), draft_name(self.id), flags, Mode::from_raw_mode(0o666))?;
+        crate::mount::former_user::hand_over(&fd, self.volume.streams())?;
         file.with_stream(OpenEntry::new(fd, true)?, name.clone())
     }
 

@@ -139,10 +139,11 @@ impl Handle {
         self.volume.remove_stream(&directory, &name, || unlinkat(&directory, name.on_host(), AtFlags::empty()))
     }
 
-    /// Gives a stream the owners of this file, if the volume has Unix permissions.
+    /// Gives a stream the owners of this file if the volume has Unix permissions, and else the
+    /// owner of the hidden folder.
     pub(crate) fn give_to_owner(&self, stream: impl AsFd) -> Result<()> {
         if !self.volume.is_unix() {
-            return Ok(());
+            return crate::mount::former_user::hand_over(stream, self.volume.hidden());
         }
         let (file, own) = (identity::facts(&self.file)?, identity::facts(&stream)?);
         if (file.stx_uid, file.stx_gid) != (own.stx_uid, own.stx_gid) {

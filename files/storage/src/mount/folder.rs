@@ -44,7 +44,11 @@ pub(crate) fn open_if_there(parent: impl AsFd, name: impl Arg) -> Result<Option<
 /// Opens a file that the nodes keep for themselves, and follows no symbolic link. If the flags make
 /// the file, only the node's user may use it.
 pub(crate) fn open_private(folder: impl AsFd, name: impl Arg, flags: OFlags) -> Result<File> {
-    Ok(openat(folder, name, flags | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::RUSR | Mode::WUSR)?.into())
+    let file = openat(&folder, name, flags | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::RUSR | Mode::WUSR)?;
+    if flags.contains(OFlags::CREATE) {
+        super::former_user::hand_over(&file, folder)?;
+    }
+    Ok(file.into())
 }
 
 /// Removes a file. It is no error if the file is gone, because another node may have been quicker.

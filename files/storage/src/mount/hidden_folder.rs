@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use rustix::io::Errno;
 
 use super::folder::{open_directory, open_if_there, open_private};
+use super::former_user;
 use crate::base::error::Result;
 use crate::base::formats::record::Record;
 use crate::base::sys::{self, AtFlags, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
@@ -30,7 +31,13 @@ pub(crate) fn directory(parent: impl AsFd, name: &str) -> Result<OwnedFd> {
         Ok(()) | Err(Errno::EXIST) => {}
         Err(errno) => return Err(errno.into()),
     }
-    Ok(open_directory(parent, name)?)
+    let directory = open_directory(&parent, name)?;
+    if name == HIDDEN {
+        former_user::note_owner_of(&directory)?;
+    } else {
+        former_user::hand_over(&directory, parent)?;
+    }
+    Ok(directory)
 }
 
 /// Opens the hidden directory and that of the streams, without making them. None if the folder was never a share.

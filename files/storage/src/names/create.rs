@@ -228,6 +228,9 @@ impl Volume {
     /// Gives a new entry its id, attributes and permissions.
     fn finish_new(&self, opened: OpenEntry, new: NewEntry<'_>, permissions: &NewFile, place: Location) -> Result<Handle> {
         let (facts, kind) = (opened.facts, new.kind);
+        if !self.is_unix() && facts.stx_uid == 0 {
+            crate::mount::former_user::hand_over(&opened.fd, self.hidden())?;
+        }
         let rights = &permissions.rights;
         let usual = Record { attributes: Attributes::of_new(kind), ..Record::default() };
         // The mounts of a cluster file system have no time of birth, or not the same. With Unix

@@ -17,17 +17,19 @@ use rpc::Tls;
 use rpc::tls::Role;
 use tenure_catalog::authority::Authority;
 use tenure_catalog::certificates::Authorities;
-use tenure_catalog::{Draft, Kind};
+use tenure_catalog::{Draft, Kind, Record};
 use tenure_common::cluster_id::cluster_id;
 use tenure_common::config::OPERATOR_FOLDER;
 use tenure_common::credentials;
-use tenure_common::credentials::token::{self, Token};
+use tenure_common::credentials::token::{self, NodeUser, Token};
 use tenure_common::exit::Failure;
 use tenure_common::output;
 use tenure_sdk::Admin;
 use toml::{Table, Value};
 
-use super::{DEFAULT_STATE, Machine, PORT, SetUp, cannot, give_to_owner, make_room, own_address, write};
+use super::{
+    DEFAULT_STATE, Machine, PORT, SetUp, cannot, give_to_owner, make_room, own_address, set_up_service, unless_missing, write,
+};
 use crate::snapshot;
 
 /// How long a node of the old cluster may take to say that it still serves.
@@ -57,6 +59,7 @@ pub(crate) async fn restore(asked: &Restore) -> Result<(), Failure> {
     let former = former_configuration(&machine.config, &old.current.cluster)?;
     let (listen, state) = place(machine, former.as_ref())?;
     refuse_if_serving(&backup, &old.current).await?;
+    set_up_service(machine, &NodeUser::of(&Record::single(backup.state().catalog(), Kind::Server)))?;
     let restore_id = NonZeroU32::new(rand::random_range(1..=u32::MAX));
     let (authority, lifetime) = (Authority { restore_id, ..old.current }, old.lifetime);
     let token = Token::new(&authority, listen.to_string());
@@ -78,10 +81,6 @@ pub(crate) async fn restore(asked: &Restore) -> Result<(), Failure> {
     let done = write(machine, &state, (&authority.cluster, node, listen), &members, &files, complete)?;
     let fence_keyring = crate::fence::setup::for_new_node(&state).await;
     output::print(&SetUp { token: Some(token.text()), fence_keyring, ..done }, machine.output)
-}
-
-fn unless_missing(result: std::io::Result<()>) -> std::io::Result<()> {
-    result.or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
 /// The configuration of this machine's node of the lost cluster, if it has one.

@@ -53,9 +53,12 @@ impl LocalNode {
 
     /// The node whose configuration is in `TENURE_CONFIG`, or in the default place.
     pub fn of_machine() -> LocalNode {
-        LocalNode::read(
-            &std::env::var_os("TENURE_CONFIG").filter(|path| !path.is_empty()).map_or_else(|| DEFAULT_FILE.into(), PathBuf::from),
-        )
+        LocalNode::read(&LocalNode::file_of_machine())
+    }
+
+    /// The path of that configuration.
+    pub fn file_of_machine() -> PathBuf {
+        std::env::var_os("TENURE_CONFIG").filter(|path| !path.is_empty()).map_or_else(|| DEFAULT_FILE.into(), PathBuf::from)
     }
 
     /// The folder with an operator's certificate, on a machine that `tenure init` or `tenure join` has set up.

@@ -6,7 +6,7 @@ use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tenure_catalog::authority::{Authority, der};
-use tenure_catalog::{Kind, Record, hex};
+use tenure_catalog::{Kind, Record, hex, key};
 
 /// How long a token works.
 pub const LASTS: Duration = Duration::from_secs(60 * 60);
@@ -31,6 +31,37 @@ pub struct Founding {
     pub lifetime_seconds: u64,
     /// The hash of the first token, and when that ends in seconds since 1970.
     pub token: (String, u64),
+    #[serde(default)]
+    pub node_user: NodeUser,
+}
+
+/// The user as whom a cluster's nodes run.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct NodeUser {
+    /// The uid of the user `tenure`. None leaves it as each machine has it.
+    pub uid: Option<u32>,
+    /// The items of the key `node_privileges`.
+    pub privileges: Vec<String>,
+}
+
+impl NodeUser {
+    /// The privilege to run as root, which all others need too.
+    pub const UNIX: &str = "unix";
+
+    /// Reads the keys of the server's record.
+    pub fn of(server: &Record) -> NodeUser {
+        let mut privileges = server.list(key::NODE_PRIVILEGES).to_vec();
+        if !privileges.is_empty() && !privileges.iter().any(|item| item == NodeUser::UNIX) {
+            privileges.insert(0, NodeUser::UNIX.to_owned());
+        }
+        NodeUser { uid: server.parsed(key::NODE_UID), privileges }
+    }
+
+    /// Writes those keys.
+    pub fn write_to(&self, server: &mut Record) {
+        server.set_list(key::NODE_UID, self.uid.iter().map(u32::to_string).collect());
+        server.set_list(key::NODE_PRIVILEGES, self.privileges.clone());
+    }
 }
 
 /// A newcomer's request.
@@ -65,6 +96,8 @@ pub struct Admission {
     /// The key `restore_id` of the configuration.
     #[serde(default)]
     pub restore_id: Option<std::num::NonZeroU32>,
+    #[serde(default)]
+    pub node_user: NodeUser,
 }
 
 impl Token {

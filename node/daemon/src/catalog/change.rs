@@ -23,6 +23,8 @@ use super::domain::host_ids;
 use super::plans::{self, Drafted};
 use super::{CatalogNode, aside};
 
+/// The rule level from which every node knows the keys `node_uid` and `node_privileges`.
+const NODE_USER_SINCE: u32 = 28;
 /// How long the node waits for a leader before it refuses a read or a change.
 const LEADER_WITHIN: Duration = Duration::from_secs(4);
 /// How long it waits for a new cluster to reach its rule level.
@@ -162,6 +164,10 @@ impl CatalogNode {
             }
             if draft.changed().any(|(_, record)| record.is_some_and(|record| record.text(key::AUDIT_KEEP).is_some())) {
                 self.require_level(AUDIT_KEEP_SINCE).await?;
+            }
+            let sets_up_nodes = |server: &Record| server.text(key::NODE_UID).or(server.text(key::NODE_PRIVILEGES)).is_some();
+            if draft.changed().any(|(_, record)| record.is_some_and(sets_up_nodes)) {
+                self.require_level(NODE_USER_SINCE).await?;
             }
             let Some(change) = aside(move || draft.into_change(id).map(lease::CatalogChange::into_orders)).await? else {
                 return Ok((catalog, Some(drafted)));

@@ -10,11 +10,12 @@ use std::sync::Arc;
 use rpc::proto::v1 as pb;
 use rpc::proto::v1::change_catalog_request::Change;
 use tenure_catalog::key::{self, Key};
-use tenure_catalog::{Kind, Purpose, Record, Refusal, folder_of, quoted, truth};
+use tenure_catalog::{Kind, Purpose, Record, Refusal, document, folder_of, quoted, truth};
+use tenure_common::output::some_of;
 use tonic::{Code, Status};
 
 use self::folder::{Found, NewFolder};
-use super::{CatalogNode, ChangeOptions};
+use super::{CatalogNode, ChangeOptions, aside};
 
 /// The settings of the share that a request adds.
 struct Settings(Vec<pb::CatalogSetting>);
@@ -83,6 +84,11 @@ impl Settings {
 
 fn invalid(why: String) -> Status {
     Refusal::Invalid(why).into()
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "map_err passes the error so")]
+fn unservable(why: String) -> Status {
+    Refusal::Conflict(format!("the share cannot be served: {why}")).into()
 }
 
 /// The share that a request adds.
@@ -170,8 +176,7 @@ impl CatalogNode {
         has_explicit_path: bool,
         owning_group: Option<&str>,
     ) -> Result<pb::ChangeWithPlanResponse, Status> {
-        let refused = |why: String| Status::from(Refusal::Conflict(format!("the share cannot be served: {why}")));
-        let found = self.look_for_folder(path).await.map_err(refused)?;
+        let found = self.look_for_folder(path).await.map_err(unservable)?;
         if found == Found::NotEmpty && !has_explicit_path {
             let why = format!("the folder {} has files already. To share them, set it as the share's path", path.display());
             return Err(Refusal::Conflict(why).into());
@@ -200,19 +205,77 @@ impl CatalogNode {
             return Ok(planned);
         }
 
-        let folder = NewFolder { path: path.to_owned(), gid };
-        folder.make().await.map_err(refused)?;
-        tracing::info!(target: "audit", folder = %path.display(), who = rpc::caller_name(), "the node has made the folder of a share");
-        let added = self.change_audited(change, options).await;
-        let is_refused = match &added {
-            Ok(added) => added.awaits_consent != 0,
-            // After DEADLINE_EXCEEDED the change may still be made, so its folder has to stay.
+        self.change_with_new_folders(change, options, vec![NewFolder { path: path.to_owned(), gid }]).await
+    }
+
+    /// Carries out a change that applies a document, and makes the missing folders of its new shares.
+    pub(super) async fn apply_with_folders(
+        self: Arc<Self>,
+        change: pb::ChangeWithPlanRequest,
+        text: String,
+    ) -> Result<pb::ChangeWithPlanResponse, Status> {
+        let catalog = self.newest().await?;
+        let wanted = aside(move || {
+            // The change itself reports the faults of the document.
+            let Ok(document) = document::read(&text) else { return BTreeSet::new() };
+            // The folder of a share that exists must not be made anew: its mount may be missing.
+            let new = document.share_folders().filter(|(name, _)| Record::find(&catalog, Kind::Share, name.trim()).is_none());
+            new.map(|(_, folder)| folder).filter(|folder| folder.is_absolute()).collect()
+        });
+        let mut missing = BTreeSet::new();
+        for path in wanted.await? {
+            let has_new_parent = path.parent().is_some_and(|parent| missing.contains(parent));
+            // The members refuse the share of any other folder that cannot be used, and say why.
+            if has_new_parent || self.look_for_folder(&path).await == Ok(Found::Nothing) {
+                missing.insert(path);
+            }
+        }
+        if missing.is_empty() {
+            return self.change_audited(change, ChangeOptions::default()).await;
+        }
+
+        let is_dry_run = change.change.as_ref().is_some_and(|change| change.dry_run);
+        let mut response =
+            self.change_audited(change.clone(), ChangeOptions { plans_only: true, ..ChangeOptions::default() }).await?;
+        let paths: Vec<String> = missing.iter().map(|path| path.display().to_string()).collect();
+        if response.awaits_consent == 0 && !is_dry_run {
+            let folders = missing.into_iter().map(|path| NewFolder { path, gid: None }).collect();
+            response = self.change_with_new_folders(change, ChangeOptions::default(), folders).await?;
+        }
+        response.outcome.get_or_insert_default().warnings.push(format!("new, empty folders for shares: {}", some_of(paths)));
+        Ok(response)
+    }
+
+    /// Makes the folders, each after its parent, and then the change. Removes them after a refusal.
+    async fn change_with_new_folders(
+        self: &Arc<Self>,
+        change: pb::ChangeWithPlanRequest,
+        options: ChangeOptions,
+        folders: Vec<NewFolder>,
+    ) -> Result<pb::ChangeWithPlanResponse, Status> {
+        let mut made = Vec::new();
+        let changed = async {
+            for folder in folders {
+                folder.make().await.map_err(unservable)?;
+                tracing::info!(target: "audit", folder = %folder.path.display(), who = rpc::caller_name(), "the node has made the folder of a share");
+                made.push(folder);
+            }
+            self.change_audited(change, options).await
+        };
+        let changed = changed.await;
+        let is_refused = match &changed {
+            Ok(changed) => changed.awaits_consent != 0,
+            // After DEADLINE_EXCEEDED the change may still be made, so its folders have to stay.
             Err(status) => status.code() != Code::DeadlineExceeded,
         };
-        if is_refused && !self.may_be_in_use(path).await {
-            folder.remove().await;
+        if is_refused {
+            for folder in made.into_iter().rev() {
+                if !self.may_be_in_use(&folder.path).await {
+                    folder.remove().await;
+                }
+            }
         }
-        added
+        changed
     }
 
     /// True if a share uses this folder, or if the catalog cannot be read. Another administrator may

@@ -95,12 +95,26 @@ impl CatalogNode {
         })
         .await
     }
+
+    /// Carries out the change of a command, which may be a document with new folders.
+    pub(super) async fn change_for_command(
+        self: &Arc<Self>,
+        request: pb::ChangeWithPlanRequest,
+    ) -> Result<pb::ChangeWithPlanResponse, Status> {
+        match request.change.as_ref().and_then(|asked| asked.change.as_ref()) {
+            Some(pb::change_catalog_request::Change::Document(text)) if request.undo == 0 => {
+                let text = text.clone();
+                rpc::for_caller(Box::pin(Arc::clone(self).apply_with_folders(request, text))).await
+            }
+            Some(_) | None => self.change_audited(request, ChangeOptions::default()).await,
+        }
+    }
 }
 
 #[tonic::async_trait]
 impl PlanService for Service {
     async fn change_with_plan(&self, request: Request<pb::ChangeWithPlanRequest>) -> Answer<pb::ChangeWithPlanResponse> {
-        self.0.change_audited(request.into_inner(), ChangeOptions::default()).await.map(Response::new)
+        self.0.change_for_command(request.into_inner()).await.map(Response::new)
     }
 
     async fn list_catalog_changes(&self, _: Request<pb::ListCatalogChangesRequest>) -> Answer<pb::ListCatalogChangesResponse> {

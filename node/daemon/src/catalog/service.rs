@@ -28,7 +28,7 @@ use tenure_catalog::{Draft, Kind, Record, Type, document, key, quoted, truth};
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
-use super::{CatalogNode, ChangeOptions, aside};
+use super::{CatalogNode, aside};
 
 /// Records in one page.
 const RECORDS_PER_PAGE: usize = 5000;
@@ -163,7 +163,7 @@ impl CatalogService for Service {
 
     async fn change_catalog(&self, request: Request<pb::ChangeCatalogRequest>) -> Answer<pb::ChangeCatalogResponse> {
         let request = pb::ChangeWithPlanRequest { change: Some(request.into_inner()), ..Default::default() };
-        let pb::ChangeWithPlanResponse { outcome, plan, .. } = self.0.change_audited(request, ChangeOptions::default()).await?;
+        let pb::ChangeWithPlanResponse { outcome, plan, .. } = self.0.change_for_command(request).await?;
         let mut outcome = outcome.unwrap_or_default();
         outcome.warnings.extend(plan.into_iter().filter(is_warning).map(|step| step.text));
         Ok(Response::new(outcome))

@@ -14,13 +14,27 @@ use rpc::tls::Role;
 use tenure_catalog::authority::{Authority, der, id_of, pem_blocks};
 use tenure_catalog::certificates::{Authorities, TOKEN_MAKERS, revoked_name};
 use tenure_catalog::{Draft, Kind, Record};
-use tenure_common::credentials::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, Token};
+use tenure_common::credentials::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, NodeUser, Token};
 use tonic::{Code, Status};
 
 use crate::catalog::CatalogNode;
 
 const NO_SUCH_TOKEN: &str =
     "the token is unknown, used or older than an hour: tenure token on a node of the cluster makes a new one";
+
+/// The user that a newcomer is to have. A cluster of an older version has no such setting, and its
+/// nodes may have got their privileges by hand. The newcomer then becomes like this node.
+fn node_user(server: &Record) -> NodeUser {
+    let mut user = NodeUser::of(server);
+    let own = rustix::process::geteuid();
+    if user.uid.is_none() && !own.is_root() {
+        user.uid = Some(own.as_raw());
+    }
+    if user.privileges.is_empty() && files::may_chown() {
+        user.privileges.push(NodeUser::UNIX.to_owned());
+    }
+    user
+}
 
 impl CatalogNode {
     /// The authority in the catalog. None unless it is the one that this node trusts.
@@ -42,12 +56,17 @@ impl CatalogNode {
             bytes => bytes.map_err(|error| unusable(&error))?,
         };
         // The parser's message could quote the key.
-        let Founding { authority, lifetime_seconds, token: (hash, until) } =
+        let Founding { authority, lifetime_seconds, token: (hash, until), node_user } =
             &serde_json::from_slice(&bytes).map_err(|_| unusable(&"it is damaged"))?;
         let prepare = |mut draft: Draft| async move {
             if draft.get(Kind::Authority, "").is_none() {
                 draft.put(Authorities::new(authority.clone(), Duration::from_secs(*lifetime_seconds)).into_record());
                 draft.put(token::record(hash, *until));
+                if node_user.uid.is_some() || !node_user.privileges.is_empty() {
+                    let mut server = draft.single(Kind::Server);
+                    node_user.write_to(&mut server);
+                    draft.put(server);
+                }
             }
             Ok((draft, ()))
         };
@@ -143,7 +162,8 @@ impl CatalogNode {
             let members = self.members().await?.into_iter().map(|member| member.member.address).collect();
             let authority = authorities.trusted().map(|(certificate, _)| certificate).collect();
             let Authority { cluster, restore_id, .. } = authorities.current;
-            Ok((draft, Admission { cluster, node, authority, certificate, members, restore_id }))
+            let node_user = node_user(&draft.single(Kind::Server));
+            Ok((draft, Admission { cluster, node, authority, certificate, members, restore_id, node_user }))
         };
         let (_, admission) = self.transact(rand::random(), prepare).await?;
         admission.ok_or_else(|| Status::unavailable("ask again"))

@@ -57,8 +57,8 @@ fn warn_once(error: Errno) {
         tracing::warn!(
             %error,
             "the node cannot make files with a user's ids, so it has to sync each new file on CephFS; \
-             it needs CAP_SETUID and CAP_SETGID: copy /usr/share/tenure/unix-permissions.conf to \
-             /etc/systemd/system/tenure.service.d again, or give its container these capabilities"
+             it needs CAP_SETUID and CAP_SETGID: run tenure node privileges unix on its \
+             machine, or give its container these capabilities"
         );
     });
 }

@@ -15,14 +15,13 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use lease::FileId;
-use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::PLACES;
 use crate::base::error::{Error, Result};
 use crate::base::identity;
 use crate::base::name::Name;
-use crate::base::sys::{self, Mode, OFlags, openat, renameat};
+use crate::base::sys::{self, OFlags, renameat};
 use crate::mount::folder::{open_directory, open_if_there, open_private, remove_if_there, sync_folder, texts_of};
 use crate::mount::{self, hidden_folder};
 use crate::volume::Volume;
@@ -206,15 +205,14 @@ impl Volume {
 
     fn open_journal(&self, name: &str) -> Result<File> {
         let path = format!("{FOLDER}/{name}");
-        let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let create = || openat(self.hidden(), &path, flags, Mode::RUSR | Mode::WUSR);
+        let create = || open_private(self.hidden(), &path, OFlags::WRONLY | OFlags::CREATE);
         let mut file = create();
-        if matches!(file, Err(Errno::NOENT)) {
+        if matches!(file, Err(Error::NotFound)) {
             hidden_folder::directory(self.hidden(), PLACES)?;
             hidden_folder::directory(self.hidden(), FOLDER)?;
             file = create();
         }
-        Ok(file?.into())
+        file
     }
 
     fn read_journal(&self, folder: &OwnedFd, name: &str) -> Result<Vec<Place>> {
