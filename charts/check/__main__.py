@@ -26,6 +26,7 @@ def steps(chart: Chart, arguments: argparse.Namespace) -> Iterator[tuple[str, Ca
         yield f"{name}: as it was before", partial(golden.check, name, examples, arguments.write)
     yield "scaling, new ids and the catalog restart no node", chart.restarts
     yield "the catalog's document says what the values say", partial(catalog.check_document, chart)
+    yield "the example for Unix permissions leaves shares and claims alone", catalog.check_unix_permissions
     yield "the schema has the catalog's keys", catalog.check_keys
     yield "the catalog's job and the metrics, with a node on loopback", partial(catalog.check_job, chart)
     yield "golden manifests without an example", lambda: golden.leftover(examples)

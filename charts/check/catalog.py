@@ -53,6 +53,12 @@ def check_document(chart: Chart) -> list[str]:
     return found
 
 
+def check_unix_permissions() -> list[str]:
+    """Helm gets this example after an administrator's own values, and would replace their lists."""
+    added = yaml.safe_load((CHARTS / "examples/unix-permissions.yaml").read_text())
+    return [f"it overrides the administrator's {key}" for key in added if key not in ("podSecurityContext", "securityContext")]
+
+
 def check_keys() -> list[str]:
     """The schema takes each key that the nodes know, except for secrets."""
     source, schema = (ROOT / "node/catalog/src/keys.rs").read_text(), json.loads((CHARTS / "tenure/values.schema.json").read_text())
@@ -158,7 +164,7 @@ def lifetime(chart: Chart, machine: Machine) -> Iterator[str]:
             yield "alice lacks her group or her password, or the job has logged it"
         machine.apply(example, 0, "No record differs")
 
-        wrong = {"catalog": {"share": [{"name": "a", "path": "/shares/none"}]}, "catalogJob": {"retrySeconds": 1}}
+        wrong = {"catalog": {"share": [{"name": "a", "path": "/shares/none/below"}]}, "catalogJob": {"retrySeconds": 1}}
         machine.apply(chart.render(values | wrong), 1, "cannot be used")
         if machine.export() != first:
             yield "a job that has failed has changed the catalog"

@@ -1,13 +1,5 @@
-# Three nodes that serve a share with Unix permissions (docs/permissions.md). They run as root, with six capabilities.
-smb:
-  enabled: true
-  claims: [files]
-catalogSecret: tenure-catalog
-catalog:
-  share:
-    - name: share
-      path: /shares/files
-      permissions: unix
+# Lets the nodes serve shares with `permissions: unix` (docs/permissions.md). They run as root, with
+# six capabilities. Give Helm this file after your own values: it has no share, so yours stay.
 podSecurityContext:
   runAsNonRoot: false
   runAsUser: 0
