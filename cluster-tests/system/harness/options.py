@@ -20,6 +20,7 @@ class Options:
     storage: list[str] = field(default_factory=lambda: ["local"])
     rounds: int = 1
     old: Path | None = None
+    package: Path | None = None
     kernel: Path = Path(__file__).resolve().parents[3] / "target/linux-6.12"
     keep: bool = False
     mounts: list[Path] = field(default_factory=list)
@@ -64,6 +65,7 @@ def parser(description: str) -> argparse.ArgumentParser:
     flags.add_argument("--storage", type=words, metavar="KINDS", help="for tests that run on any: some of local (the default), fuse, gluster, ceph; history/trial also has ceph-kernel")
     flags.add_argument("--rounds", type=int, metavar="N", help="how often each fault or figure is timed; from 20 on, failover has to reach its bars; from 2 on, smb/clients copies 1 GiB, access/sizing and access/neighbours have their full size, and domain/nfs runs all its steps")
     flags.add_argument("--old", type=existing_file, metavar="PROGRAM", help="another build of tenure, to upgrade from or to compare with")
+    flags.add_argument("--package", type=existing_file, metavar="FILE", help="the Debian package that operations/ansible_role installs")
     flags.add_argument("--kernel", type=lambda text: Path(text).resolve(), metavar="FOLDER", help="the folder with the unpacked user-mode-linux that guests boot; by default target/linux-6.12. Write / for the installed one")
     flags.add_argument("--keep", action="store_true", help="keep the logs and the history of a test that passes too")
 

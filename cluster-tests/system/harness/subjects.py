@@ -47,6 +47,9 @@ def select(names: list[str]) -> list[str]:
     if not OPTIONS.old:
         # This test needs an older build, which `.ci/compatibility` makes. Its subject runs without it.
         known["operations"].remove("operations/upgrade")
+    if not OPTIONS.package:
+        # This test needs the Debian package, which `.ci/long ansible` makes.
+        known["operations"].remove("operations/ansible_role")
     chosen = []
     for name in names:
         path, colon, storage = name.lower().partition(":")
