@@ -259,7 +259,7 @@ class Cluster(contextlib.ExitStack):
         assert ended.returncode == 0, f"{command}: {ended.stdout}{ended.stderr}"
         return ended.stdout
 
-    def json(self, *command: str, on: int = 1) -> Any:
+    def json(self, *command: str | Path, on: int = 1) -> Any:
         return json.loads(self.do(*command, "-o", "json", on=on))
 
     def insist(self, *command: str) -> None:
