@@ -5,7 +5,7 @@ import time
 
 from harness import guest_calls
 from harness.client import OK, status
-from harness.cluster import NETWORK
+from harness.cluster import NETWORK, put
 from harness.guest import booted
 from harness.host import equal, until
 from harness.kinds import LEASE_SECONDS, exporting
@@ -85,6 +85,7 @@ def check_a_lock_outlasts_the_removal() -> None:
         holders_of_lock = [linux.call(os.open, point / f"last-{name}", os.O_RDWR | os.O_CREAT) for name, point in held.items()]
         for descriptor in holders_of_lock:
             linux.call(guest_calls.lock, descriptor)
+        export = put(cluster.own / "export.toml", cluster.do("export"))
         cluster.do("share", "remove", "data")
         # No node that has seen the removal is left.
         for node in NODES:
@@ -92,7 +93,8 @@ def check_a_lock_outlasts_the_removal() -> None:
                 pass
         cluster.do("share", "add", "second", "--path", host)
         cluster.do("share", "remove", "second")
-        add_again()
+        cluster.do("apply", export, "--yes")
+        cluster.settle()
         equal([rival_locks(f"last-{name}") for name in held], [OK, OK])
         equal([linux.error(guest_calls.write, descriptor, b"late") for descriptor in holders_of_lock], ["ESTALE", "ESTALE"])
         equal(linux.run(f"cat {linux.mount(f'{V4}:/data', 'vers=4.2,nosharecache')}/nfs3"), "after kill")

@@ -189,6 +189,8 @@ def check_tokens_and_certificates() -> None:
         removed = third.certificate()
         for node, (own, operator) in zip((first, second), before, strict=True):
             until("the certificates are renewed", lambda: node.certificate() != own and node.certificate("operator/tls.crt") != operator)  # noqa: B023
+        equal(json.loads(second.do(f"tenure join {token} -o json"))["changed"], False)
+        has(third.shell(f"tenure join {token}").stderr, "stop the node, and delete")
         third.do("systemctl enable --now tenure")
         until("its certificate ends", lambda: third.shell("openssl x509 -checkend 0 -in /var/lib/tenure/tls/tls.crt").returncode == 1)
         equal(third.certificate(), removed)

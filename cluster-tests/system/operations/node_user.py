@@ -26,6 +26,7 @@ def check_a_node_without_root_serves_what_root_has_made() -> None:
         top = put(cluster.root / "data", None, 0o755)
         os.chown(top, NODE_UID, NODE_UID)
         cluster.form(3)
+        cluster.do("server", "set", f"node_uid={NODE_UID}")
         cluster.open_share("data", "recycle=30d", EXPORTED)
         work(2, "before")
         restart_as(1, AS_ROOT)

@@ -72,6 +72,7 @@ pub use handle::streams::StreamInfo;
 pub use mount::abilities::Abilities;
 pub use mount::claims::{Claim, Claims, ClaimsVersion};
 pub use mount::declared::Declared;
+pub use mount::former_user::set_node_uid;
 pub use mount::late_errors::SyncMark;
 pub use mount::mount_table::MountTable;
 pub use mount::probe::{Changed, Defect, Probe};

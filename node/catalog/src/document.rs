@@ -29,10 +29,12 @@ pub struct Document {
 }
 
 impl Document {
-    /// The name and the folder of each share that has a path.
+    /// The name and the folder of each share that has a path and no id. A share with an id has had
+    /// files before, so its folder is missing only if the storage is.
     pub fn share_folders(&self) -> impl Iterator<Item = (&str, std::path::PathBuf)> {
         let shares = self.records.iter().filter(|(kind, _)| *kind == Kind::Share);
-        shares.filter_map(|(_, share)| {
+        let is_new = |share: &pb::CatalogRecord| share.settings.iter().all(|setting| setting.key != crate::key::ID.name);
+        shares.filter(move |(_, share)| is_new(share)).filter_map(|(_, share)| {
             let path = share.settings.iter().rfind(|setting| setting.key == crate::key::PATH.name)?.values.first()?;
             let folder = crate::folder_of(&Record::new(Kind::Share, &share.name).with(crate::key::PATH, path.trim()))?;
             Some((share.name.as_str(), folder))

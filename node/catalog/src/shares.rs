@@ -163,7 +163,7 @@ impl Draft {
         let mut written: Vec<Record> = self.written(Kind::Share).cloned().collect();
         written.sort_by(|one, other| one.name.cmp(&other.name));
         let mut ids: BTreeSet<u64> = ids.into_keys().collect();
-        let mut resumed = Vec::new();
+        let mut returning = Vec::new();
         for share in written {
             if share.demands_early_answers() && share.flag(key::CONTINUOUSLY_AVAILABLE) {
                 return Err(Refusal::Invalid(format!(
@@ -173,22 +173,20 @@ impl Draft {
             self.check_permissions(&share)?;
             check_nfs(&share)?;
             if share.text(key::ID).is_some() {
-                continue;
-            }
-            if let Some(id) = self.id_to_resume(&share)
+                returning.push(share.name);
+            } else if let Some(id) = self.former_self(&share).and_then(|former| former.parsed(key::ID))
                 && ids.insert(id)
             {
-                resumed.push(share.name.clone());
+                returning.push(share.name.clone());
                 self.put(share.with(key::ID, id));
             } else {
                 self.give_new_id(share, &mut ids);
             }
         }
         self.nest_shares()?;
-        // A share that comes back into another volume has left its locks in the former one. Its new
-        // id can move the shares inside it too.
-        while let Some(position) = resumed.iter().position(|name| self.has_other_volume_than_before(name)) {
-            let share = self.existing(Kind::Share, &resumed.swap_remove(position))?;
+        // The new id of one share can move the shares inside it to another volume, so this repeats.
+        while let Some(position) = returning.iter().position(|name| self.would_resume_dead_locks(name)) {
+            let share = self.existing(Kind::Share, &returning.swap_remove(position))?;
             self.give_new_id(share, &mut ids);
             self.nest_shares()?;
         }

@@ -232,6 +232,10 @@ fn a_share_gets_a_new_id_if_its_files_have_been_in_another_volume() {
         assert_eq!(id_after(&[add, remove, other, "share remove b", add]), "1003", "{other}");
     }
     assert_eq!(id_after(&[add, remove, "share add b path=/srv/x/beside", add]), "1001");
+    // An undo, or an earlier export, names the id.
+    let with_id = "share add a path=/srv/x/a id=1001";
+    assert_eq!(id_after(&[add, remove, with_id]), "1001");
+    assert_eq!(id_after(&[add, remove, "share add b path=/srv/x/a", "share remove b", with_id]), "1003");
     let outer = "share add b path=/srv/x";
     assert_eq!(id_after(&[outer, add, remove, add]), "1002");
     assert_eq!(id_after(&[outer, add, remove, "share remove b", add]), "1003");

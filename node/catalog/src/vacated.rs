@@ -49,17 +49,15 @@ impl Draft {
         }
     }
 
-    /// The id that a new share takes over from its former self, unless another volume has had its
-    /// files meanwhile.
-    pub(super) fn id_to_resume(&self, share: &Record) -> Option<u64> {
-        let former = self.former_self(share).filter(|former| former.text(SUPERSEDED).is_none())?;
-        former.parsed(key::ID)
-    }
-
-    /// True if the new share of this name lies in another volume than its former self.
-    pub(super) fn has_other_volume_than_before(&self, name: &str) -> bool {
+    /// True if the share of this name comes back to a path with the id that it had there, although
+    /// its files have been in another volume since, or are now.
+    pub(super) fn would_resume_dead_locks(&self, name: &str) -> bool {
         let Some(share) = self.get(Kind::Share, name) else { return false };
-        self.former_self(&share).is_some_and(|former| volume_of(&former) != volume_of(&share))
+        // A share that has had its path before this change has no predecessor.
+        let Some(predecessor) = self.predecessor(&share) else { return false };
+        let formers = [Some(predecessor), self.former_self(&share)];
+        let mut with_same_id = formers.into_iter().flatten().filter(|former| former.text(key::ID) == share.text(key::ID));
+        with_same_id.any(|former| former.text(SUPERSEDED).is_some() || volume_of(&former) != volume_of(&share))
     }
 
     /// Marks the former shares whose files a share of this change serves as another volume.

@@ -20,6 +20,7 @@ use tenure_common::credentials;
 use tenure_common::credentials::token::{self, Admission, FOUNDING_FILE, Founding, JoinRequest, JoinResponse, NodeUser, Token};
 use tenure_common::exit::Failure;
 use tenure_common::output::{self, Format, Report};
+use tenure_sdk::Admin;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 use toml::Value;
@@ -118,11 +119,7 @@ impl Report for SetUp {
     fn for_people(&self) -> String {
         let SetUp { changed, cluster, node, listen, config, token, fence_keyring } = self;
         if !changed {
-            return format!(
-                "This machine is {node} of cluster '{cluster}' already, at {listen}. Nothing was changed. To start anew, stop the node, \
-                 and delete {} and the node's state.",
-                config.display()
-            );
+            return format!("This machine is {node} of cluster '{cluster}' already, at {listen}. Nothing was changed.");
         }
         let start = if is_packaged(config) {
             "systemctl enable --now tenure".to_owned()
@@ -164,6 +161,11 @@ pub(crate) async fn init(asked: &Init) -> Result<(), Failure> {
     }
     let mut node_user = NodeUser { uid: asked.uid, privileges: service::items_of(&asked.privileges)? };
     if let Some(earlier) = earlier_node(machine, |cluster, _| cluster == asked.cluster) {
+        let names_user = asked.uid.is_some() || !asked.privileges.is_empty();
+        if names_user && is_packaged(&machine.config) && service::differs_from(&node_user)? {
+            let why = "this machine has a node already, with another uid or other privileges: see tenure help node privileges";
+            return Err(Failure::Refused(why.to_owned()));
+        }
         return output::print(&earlier, machine.output);
     }
     if node_user.uid.is_none() && is_packaged(&machine.config) {
@@ -196,7 +198,9 @@ pub(crate) async fn join(asked: &Join) -> Result<(), Failure> {
     })?;
     let has_authority =
         |authorities: &str| authority::pem_blocks(authorities).any(|one| token.is_authority()(&authority::der(one)));
-    if let Some(earlier) = earlier_node(machine, |_, authorities| has_authority(authorities)) {
+    if let Some(earlier) = earlier_node(machine, |_, authorities| has_authority(authorities))
+        && is_still_member(machine, &earlier.node, &token).await?
+    {
         return output::print(&earlier, machine.output);
     }
     let (key, deadline) = (KeyPair::generate()?, Instant::now() + asked.timeout.0);
@@ -226,12 +230,45 @@ pub(crate) async fn join(asked: &Join) -> Result<(), Failure> {
     output::print(&SetUp { fence_keyring, ..done }, machine.output)
 }
 
-/// A drop-in that an operator has copied by hand stays if the cluster asks for no privilege.
+/// Gives the package's service the cluster's user, and says what that changes. Drop-ins that an
+/// operator has copied by hand stay, unless the cluster needs further ones.
 fn set_up_service(machine: &Machine, user: &NodeUser) -> Result<(), Failure> {
-    if !is_packaged(&machine.config) || user.privileges.is_empty() && service::has_unix_privilege() {
+    if !is_packaged(&machine.config) {
         return Ok(());
     }
-    service::configure(user)
+    let mut privileges = service::installed_privileges();
+    let has_all = user.privileges.iter().all(|item| privileges.contains(item));
+    if has_all && !privileges.is_empty() {
+        return Ok(());
+    }
+    privileges.extend(user.privileges.iter().cloned());
+    let new_uid = service::new_uid(user)?;
+    service::configure(&NodeUser { uid: user.uid, privileges })?;
+    if !has_all {
+        eprintln!("The node will run as root, with the cluster's privileges {}.", user.privileges.join(","));
+    }
+    if let Some(uid) = new_uid {
+        eprintln!("The user tenure now has the cluster's uid {uid}.");
+    }
+    Ok(())
+}
+
+/// False if the token's cluster has removed this machine's node, or was restored without it. Such a
+/// cluster still has the same authority.
+async fn is_still_member(machine: &Machine, node: &str, token: &Token) -> Result<bool, Failure> {
+    let operator = LocalNode::read(&machine.config).operator().filter(|folder| folder.join("tls.crt").exists());
+    // A node gets that certificate once it is a member, so this one has yet to start.
+    let Some(tls) = credentials::load_tls(operator.as_deref())? else { return Ok(true) };
+    let cluster = Admin::new(std::slice::from_ref(&token.address), TRY_WITHIN).through(Some(tls.dialer()));
+    match cluster.status_of(&token.address).await {
+        Ok(status) => Ok(status.members.iter().any(|member| NodeId::new(member.node).to_string() == node)),
+        Err(error) => Err(Failure::Unavailable(format!(
+            "this machine has the node {node}, but {} does not confirm it as a member: {error}. If the cluster has removed it, or was \
+             restored, stop the node, and delete {} and the node's state",
+            token.address,
+            machine.config.display()
+        ))),
+    }
 }
 
 /// Shows the token to the cluster. The node is to listen on the address from which this machine reaches the cluster, unless the operator names one.

@@ -49,6 +49,11 @@ pub(super) fn read(config: &Config) -> Result<Option<smb::Config>, Failure> {
 /// Makes the front end's shares and pool, and lets the node's services show them.
 pub(super) fn served(front: Option<&smb::Config>, config: &Config, options: &mut ServeOptions) -> Option<Served> {
     let (front, wanted, files_count) = (front?, config.smb.as_ref()?, !catalog_files::files_imported(&config.data));
+    // The catalog of a cluster that an older version has made lacks the key `node_uid`.
+    match nix::unistd::User::from_name("tenure") {
+        Ok(user) => storage::set_node_uid(user.map_or(0, |user| user.uid.as_raw())),
+        Err(error) => tracing::warn!(%error, "cannot look up the user tenure"),
+    }
     let shares = Arc::new(Shares::new(&front.shares).with_audit_spool(config.data.join("audit")));
     shares.replace(if files_count { file_specs(config) } else { Vec::new() });
     let addresses = if files_count { wanted.addresses.clone() } else { Vec::new() };

@@ -25,7 +25,7 @@ use crate::remote::cluster;
 use crate::setup::service::{self, Privilege};
 use crate::upgrade;
 
-/// This file exists while the node has yet to start with its new settings, so that a second run
+/// This file exists while the node has yet to serve with its new settings, so that a second run
 /// finishes what a killed one has begun.
 const UNFINISHED: &str = "/run/tenure-privileges-unfinished";
 const SERVES_WITHIN: Duration = Duration::from_secs(180);
@@ -77,11 +77,19 @@ pub(super) async fn run(asked: &NodePrivileges) -> Result<(), Failure> {
     let present = server.map(|(server, _)| NodeUser::of(&server)).unwrap_or_default();
     let wanted = NodeUser { privileges, ..present.clone() };
 
-    let loses_root = wanted.privileges.is_empty() && (service::has_unix_privilege() || !present.privileges.is_empty());
+    let held: BTreeSet<String> = service::installed_privileges().into_iter().chain(present.privileges.clone()).collect();
+    let dropped: Vec<&str> = held.iter().filter(|item| !wanted.privileges.contains(item)).map(String::as_str).collect();
+    let loses_root = dropped.contains(&NodeUser::UNIX);
     if loses_root && !read(&cluster, Kind::Share, "").await?.is_empty() {
         let why =
             "the shares may have files that only root can open, so the nodes keep running as root while the cluster has a share";
         return Err(Failure::Refused(format!("{why}. Nothing was changed")));
+    }
+    if !dropped.is_empty() && !asked.how.yes && !asked.how.dry_run {
+        let dropped = dropped.join(",");
+        return Err(Failure::Usage(format!(
+            "the nodes would lose {dropped}: add that to the list, or pass --yes. Nothing was changed"
+        )));
     }
     let changes_cluster = BTreeSet::from_iter(&wanted.privileges) != BTreeSet::from_iter(&present.privileges);
     let changes_machine = service::differs_from(&wanted)? || Path::new(UNFINISHED).exists();
@@ -120,14 +128,13 @@ async fn restart_as(user: &NodeUser, cluster: &Admin, asked: &NodePrivileges) ->
     service::run("systemctl", &["daemon-reload"])?;
     service::run("systemctl", &["start", "tenure"])?;
     configured?;
-    std::fs::remove_file(UNFINISHED).map_err(cannot_note)?;
 
     let deadline = Instant::now() + SERVES_WITHIN;
     let has_spare = async || upgrade::check(cluster, asked.how.remote.timeout.0).await.is_ok_and(|found| found.end().is_ok());
     while Instant::now() < deadline {
         let serves = served_shares(cluster, &own).await.is_some_and(|served| served.is_superset(&served_before));
         if serves && (asked.force || has_spare().await) {
-            return Ok(());
+            return std::fs::remove_file(UNFINISHED).map_err(cannot_note);
         }
         sleep(ASK_EVERY).await;
     }

@@ -86,9 +86,10 @@ pub(crate) fn own_uid() -> Result<u32, Failure> {
     }
 }
 
-/// True if the service runs as root.
-pub(crate) fn has_unix_privilege() -> bool {
-    Path::new(DROP_INS).join(OF_PRIVILEGES[0].file).exists()
+/// The privileges whose drop-ins this machine has.
+pub(crate) fn installed_privileges() -> Vec<String> {
+    let installed = OF_PRIVILEGES.iter().filter(|drop_in| Path::new(DROP_INS).join(drop_in.file).exists());
+    installed.map(|drop_in| drop_in.item.to_owned()).collect()
 }
 
 /// The uid that the service's user has to get. Fails if another account has it.

@@ -168,6 +168,9 @@ impl CatalogNode {
             if imported && let Err(error) = catalog_files::note_files_imported(&self.config.data) {
                 tracing::warn!(%error, "cannot note in the data folder that the node's files no longer count; tenure user may go on editing them");
             }
+            if let Some(uid) = Record::single(&catalog, Kind::Server).parsed(key::NODE_UID) {
+                storage::set_node_uid(uid);
+            }
             if is_new(Kind::Share) {
                 match history::former_folders(&catalog) {
                     Ok(folders) => front.shares.set_former_folders(folders),

@@ -25,15 +25,14 @@ const NO_SUCH_TOKEN: &str =
 /// The user that a newcomer is to have. A cluster of an older version has no such setting, and its
 /// nodes may have got their privileges by hand. The newcomer then becomes like this node.
 fn node_user(server: &Record) -> NodeUser {
-    let mut user = NodeUser::of(server);
-    let own = rustix::process::geteuid();
-    if user.uid.is_none() && !own.is_root() {
-        user.uid = Some(own.as_raw());
+    let stored = NodeUser::of(server);
+    if stored.uid.is_some() || !stored.privileges.is_empty() {
+        return stored;
     }
-    if user.privileges.is_empty() && files::may_chown() {
-        user.privileges.push(NodeUser::UNIX.to_owned());
+    if files::may_chown() {
+        return NodeUser { uid: None, privileges: vec![NodeUser::UNIX.to_owned()] };
     }
-    user
+    NodeUser { uid: Some(rustix::process::geteuid().as_raw()).filter(|uid| *uid != 0), privileges: Vec::new() }
 }
 
 impl CatalogNode {
