@@ -1,20 +1,27 @@
 //! Keeps a node from serving a share whose permissions are lost, or whose Unix permissions it
 //! cannot keep.
 
+use std::path::Path;
 use std::sync::LazyLock;
 
 use policy::{Permissions, ShareSpec};
 use rustix::thread::CapabilitySet;
-use storage::{History, Volume};
+use storage::{Abilities, History, Volume};
 
 /// Says why the node must not serve a share. It blocks.
 pub(super) fn refusal(share: &ShareSpec, established: bool) -> storage::Result<Option<String>> {
-    if History::has_lost_attributes(&share.path)? {
+    if let Some(copy) = copy_without_attributes(&share.path, established)? {
         return Ok(Some(format!(
-            "its folder has lost its extended attributes, and with them the ACLs that keep files private: restore it with them. \
-             To serve the files without their ACLs, run rm -r {}/.tenure/generation-*",
-            share.path.display()
+            "its folder has lost its extended attributes, and with them the ACLs that keep files private: restore it with them, \
+             or a mirror with tenure backup restore-mirror. To serve the files without their ACLs, run rm -r {}/.tenure/generation-*",
+            copy.display()
         )));
+    }
+    // No node has ever written to a read-only mount.
+    if share.was_restored && !established && !Abilities::is_read_only_at(&share.path)? {
+        let refusal = "the cluster was restored, but the share's folder lacks .tenure, so its files may lack their ACLs: mount or \
+                       restore the whole folder. To serve it as it is, remove the share and add it again";
+        return Ok(Some(refusal.to_owned()));
     }
     if share.permissions != Some(Permissions::Unix) {
         return Ok(None);
@@ -26,6 +33,25 @@ pub(super) fn refusal(share: &ShareSpec, established: bool) -> storage::Result<O
     }
     if !established {
         Volume::keep_creation_time(&share.path)?;
+    }
+    Ok(None)
+}
+
+/// The share's folder, if it has lost its attributes. A new share may also lie inside such a copy.
+fn copy_without_attributes(path: &Path, established: bool) -> storage::Result<Option<&Path>> {
+    if History::has_lost_attributes(path)? {
+        return Ok(Some(path));
+    }
+    if established {
+        return Ok(None);
+    }
+    for above in path.ancestors().skip(1) {
+        match History::has_lost_attributes(above) {
+            Ok(true) => return Ok(Some(above)),
+            // The node's user may only pass through many folders.
+            Ok(false) | Err(storage::Error::AccessDenied) => {}
+            Err(error) => return Err(error),
+        }
     }
     Ok(None)
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use lease::{CachedWrites, ClientGuid, ForeignAccess, Operation};
-use storage::{Snapshot, Volume};
+use storage::{Snapshot, Threads, Volume};
 use tenure_boxed::boxed;
 use tokio::time::timeout;
 
@@ -26,7 +26,7 @@ const WRITES_WITHIN: Duration = Duration::from_secs(2);
 const STORAGE_WITHIN: Duration = Duration::from_secs(60);
 
 /// A share that this node serves.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Snapshotting {
     share: Arc<Share>,
     service: Arc<Service>,
@@ -112,6 +112,27 @@ impl Snapshotting {
     pub async fn list(&self) -> Result<Arc<[Snapshot]>, String> {
         let resolve = self.service.settings.resolver();
         self.on_volume(move |volume| volume.snapshots(&resolve)).await
+    }
+
+    /// Lists the extended attributes in a snapshot, for a mirror. Returns the number of entries that
+    /// the node may not read.
+    #[boxed]
+    pub async fn list_attributes(&self, name: String) -> Result<u64, String> {
+        let (volume, resolve) = (self.share.volume.clone(), self.service.settings.resolver());
+        // This can take hours, and a job that long on the share's threads would count as a hang.
+        Threads::new(1).run(move || volume.list_attributes(&name, &resolve)).await.map_err(|error| error.to_string())
+    }
+
+    /// Replaces the backup of the catalog in the share.
+    #[boxed]
+    pub async fn store_catalog_backup(&self, bytes: Vec<u8>) -> Result<(), String> {
+        self.on_volume(move |volume| volume.store_catalog_backup(&bytes)).await
+    }
+
+    /// The first bytes of that backup. None if the share has none.
+    #[boxed]
+    pub async fn start_of_catalog_backup(&self, bytes_max: u64) -> Result<Option<Vec<u8>>, String> {
+        self.on_volume(move |volume| volume.start_of_catalog_backup(bytes_max)).await
     }
 
     /// True if they are those of CephFS, which the node makes itself.

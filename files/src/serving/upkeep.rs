@@ -122,7 +122,7 @@ impl Shares {
     }
 
     /// True if no node with an earlier name serves the share. Two nodes that both think so do no harm.
-    pub(super) fn is_first_to_serve(&self, share: ShareId) -> bool {
+    pub fn is_first_to_serve(&self, share: ShareId) -> bool {
         let Some((running, members)) = self.running.get().zip(self.members()) else { return false };
         let serves = |member: &Member| member.share(share).is_some_and(|share| share.served && !share.hangs);
         !members.iter().any(|member| member.name < running.node && serves(member))

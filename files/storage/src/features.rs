@@ -3,8 +3,9 @@
 
 pub(crate) mod events;
 pub(crate) mod journal;
+pub mod mirror;
 pub(crate) mod recycle;
 pub mod samba;
 pub(crate) mod snapshots;
 pub(crate) mod tree;
-mod upkeep;
+pub(crate) mod upkeep;

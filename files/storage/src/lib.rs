@@ -22,7 +22,7 @@
 //!
 //! | floor | job |
 //! | --- | --- |
-//! | 7 `features` | snapshots, recycle bins, the audit log, walks, the move from Samba, the nodes' journal, and upkeep |
+//! | 7 `features` | snapshots, mirrors, recycle bins, the audit log, walks, the move from Samba, the nodes' journal, and upkeep |
 //! | 6 `data` | reads, writes and copies, and the quotas that limit them |
 //! | 5 `names` | from a path or an id to a handle; listing, making, renaming and removing |
 //! | 4 `handle` | one open file: its times, attributes, permissions, streams and syncs |
@@ -61,10 +61,12 @@ pub use base::threads::{DropOnThreads, THREADS_PER_SHARE_MAX, Threads, limit_com
 pub use data::quota::Quota;
 pub use features::events::EventFile;
 pub use features::journal::{Follower, Journal, RECORD_BYTES_MAX};
+pub use features::mirror;
 pub use features::recycle::{BIN_GROUP, BinContents, ToBin, is_deletion_name, numbered, with_remark};
 pub use features::samba;
 pub use features::snapshots::named::NamedSnapshot;
 pub use features::tree::{StoredOwner, TreeEntry, TreeFolder, TreeWalk};
+pub use features::upkeep::catalog_backup_in;
 pub use handle::Handle;
 pub use handle::first_look::{FirstLook, JustOpened};
 pub use handle::host_file::SharedFile;

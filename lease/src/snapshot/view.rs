@@ -9,7 +9,7 @@ use crate::custody::Folder;
 use crate::id::ServerId;
 use crate::settings::Settings;
 use crate::state::{Client, Custody, File, Granted, Keyed, Meta, Period, Server, Session, Table};
-use crate::state::{FenceRecords, NlmRecords};
+use crate::state::{FenceRecords, NlmRecords, State};
 use crate::time::LogTime;
 
 /// The primary records of a state as they were when the view was taken. Taking one takes microseconds, whatever the size of the
@@ -61,6 +61,15 @@ impl View {
             let Record { key, value } = record.record();
             visit(&key, &value);
         });
+    }
+
+    /// The records of a state that has only this one's catalog, settings and counters. No client can
+    /// reconnect to such a state, so it also suits files from an earlier time.
+    #[doc(hidden)]
+    pub fn records_without_clients(&self) -> Vec<Record> {
+        let bare =
+            View { meta: self.meta, settings: Arc::clone(&self.settings), catalog: self.catalog.clone(), ..State::new().view() };
+        bare.groups().flat_map(|group| bare.records(&group)).collect()
     }
 
     /// The hash of the state.

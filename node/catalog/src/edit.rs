@@ -83,7 +83,7 @@ impl Draft {
                 return Err(Refusal::Invalid(format!("the file has {record} twice")));
             }
             if let Some(before) = &before {
-                for key in KEPT_IF_OMITTED.into_iter().chain(FORMER_RETENTIONS) {
+                for key in KEPT_IF_OMITTED.into_iter().chain(FORMER_RETENTIONS).chain([key::RESTORED_PATH.name]) {
                     record.set_list(key, before.list(key).to_vec());
                 }
             }

@@ -121,6 +121,13 @@ share_keys! {
     SNAPSHOTS: Key("snapshots", Type::Text);
     SNAPSHOT_EVERY: Key("snapshot_every", Type::Interval);
     SNAPSHOT_KEEP: Key("snapshot_keep", Type::Count);
+    SNAPSHOT_KEEP_HOURLY: Key("snapshot_keep_hourly", Type::Count);
+    SNAPSHOT_KEEP_DAILY: Key("snapshot_keep_daily", Type::Count);
+    SNAPSHOT_KEEP_WEEKLY: Key("snapshot_keep_weekly", Type::Count);
+    SNAPSHOT_KEEP_MONTHLY: Key("snapshot_keep_monthly", Type::Count);
+    SNAPSHOT_LIMIT: Key("snapshot_limit", Type::Count);
+    MIRRORED: Flag("mirrored", false);
+    CATALOG_BACKUP: Flag("catalog_backup", false);
     RETENTION_GRACE: Key("retention_grace", Type::Interval);
     SIZE: Key("size", Type::Capacity);
     MAX_IOPS: Key("max_iops", Type::Id);
@@ -175,6 +182,8 @@ pub const WINBIND: &Flag = &Flag::new("winbind", false);
 pub const NTLM: &Flag = &Flag::new("ntlm", true);
 /// Of a share of an older version, whose path means `%U` and `%D` literally.
 pub const LITERAL_PATH: &Flag = &Flag::new("literal_path", false);
+/// Of a share: the path that it had when its cluster was restored. Operators do not see this key.
+pub const RESTORED_PATH: &Key = &Key::new("restored_path", Type::Path);
 /// Of the cluster: the nodes' files no longer count.
 pub const FILES_IMPORTED: &Flag = &Flag::new("files_imported", false);
 /// Of the authority: its rotation goes past the first step.

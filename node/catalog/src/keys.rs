@@ -52,6 +52,8 @@ pub enum Kind {
     WebLogon = CatalogKey::FIRST_SECRET_KIND + 6,
     /// A reversal that has a password hash or a keytab.
     SecretReversal = CatalogKey::FIRST_SECRET_KIND + 7,
+    /// The key that encrypts the backups of the catalog in the shares.
+    BackupKey = CatalogKey::FIRST_SECRET_KIND + 8,
 }
 
 /// The type of a key's value.
@@ -186,6 +188,7 @@ impl Kind {
             Kind::Vacated => "vacated folder",
             Kind::Former => "former",
             Kind::SecretReversal => "secret reversal",
+            Kind::BackupKey => "backup key",
         }
     }
 
@@ -204,7 +207,7 @@ impl Kind {
 
     /// True if the catalog has at most one such record, without a name.
     pub fn is_single(self) -> bool {
-        matches!(self, Kind::Server | Kind::Domain | Kind::Idmap | Kind::Cluster | Kind::Authority | Kind::Web)
+        matches!(self, Kind::Server | Kind::Domain | Kind::Idmap | Kind::Cluster | Kind::Authority | Kind::Web | Kind::BackupKey)
     }
 
     /// The most records of this kind.
@@ -231,6 +234,7 @@ impl Kind {
             | Kind::Vacated
             | Kind::Former
             | Kind::SecretReversal
+            | Kind::BackupKey
             | Kind::Authority => usize::MAX,
         }
     }
@@ -261,6 +265,7 @@ impl Kind {
             | Kind::Vacated
             | Kind::Former
             | Kind::SecretReversal
+            | Kind::BackupKey
             | Kind::Token => &[],
         }
     }

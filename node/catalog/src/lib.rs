@@ -56,9 +56,11 @@ pub use keys::{Kind, Type};
 pub use nesting::{OF_VOLUME, folder_of};
 pub use purpose::Purpose;
 pub use record::Record;
-pub use retention::{AUDIT_KEEP_SINCE, snapshots_to_keep};
+pub use retention::{AUDIT_KEEP_SINCE, snapshots_to_keep, tiers_to_keep};
 pub use roles::{HELP_DESK_SINCE, staff_of};
-pub use snapshots::{Schedule, meets, snapshot_folder};
+pub use snapshots::{
+    SECOND_SITE_SINCE, Schedule, TIERS, TierCounts, is_for_second_site, meets, snapshot_folder, snapshots_at_most,
+};
 pub use suggestion::nearest;
 pub use text::{invisible_character, printable, quoted, trimmed_name};
 pub use units::{Capacity, NotAValue, Period, Size, truth};

@@ -80,7 +80,7 @@ impl Record {
     }
 
     pub fn has_secret(&self) -> bool {
-        matches!(self.kind, Kind::Authority | Kind::Computer | Kind::Web | Kind::WebLogon | Kind::SecretReversal)
+        matches!(self.kind, Kind::Authority | Kind::Computer | Kind::Web | Kind::WebLogon | Kind::SecretReversal | Kind::BackupKey)
             || self.kind.keys().iter().any(|(key, of_type)| of_type.is_secret() && !self.list(key).is_empty())
     }
 

@@ -6,7 +6,8 @@
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
-use super::{Draft, Kind, Period, Record, Schedule, key, values};
+use super::snapshots::tier_counts;
+use super::{Draft, Kind, Period, Record, Schedule, TIERS, TierCounts, key, values};
 
 const GRACE: Duration = Duration::from_secs(24 * 3600);
 /// The keys of the former retentions.
@@ -31,6 +32,8 @@ pub(super) struct Retention {
     seconds: u64,
     /// The number of snapshots that stay. Bins and events have no such limit, and 0 here.
     count: u64,
+    /// The periods of which one snapshot stays besides.
+    tiers: TierCounts,
 }
 
 /// A retention from before a change.
@@ -43,11 +46,19 @@ struct Former {
 
 impl Retention {
     fn is_shorter_than(self, other: Retention) -> bool {
-        self.seconds < other.seconds || self.count < other.count
+        self.max(other) != self
     }
 
     fn max(self, other: Retention) -> Retention {
-        Retention { seconds: self.seconds.max(other.seconds), count: self.count.max(other.count) }
+        let tiers = std::array::from_fn(|tier| self.tiers[tier].max(other.tiers[tier]));
+        Retention { seconds: self.seconds.max(other.seconds), count: self.count.max(other.count), tiers }
+    }
+
+    /// The values of a former retention's key. `changed` is the start of the grace.
+    fn stored(self, changed: Option<u64>) -> Vec<String> {
+        let numbers = [self.seconds, self.count].into_iter().chain(changed).map(|number| number.to_string());
+        let tiers = TIERS.iter().zip(self.tiers).filter(|(_, count)| *count > 0);
+        numbers.chain(tiers.map(|(tier, count)| format!("{}={count}", tier.key))).collect()
     }
 }
 
@@ -96,18 +107,21 @@ impl Retained {
         match self {
             Retained::Bins | Retained::Events => {
                 let age = values::age_of(self.age(share)?);
-                Some(Retention { seconds: age.map_or(u64::MAX, |age| age.as_secs()), count: 0 })
+                Some(Retention { seconds: age.map_or(u64::MAX, |age| age.as_secs()), ..Retention::default() })
             }
             Retained::Snapshots => {
                 let Schedule { every, keep } = Schedule::of(share)?;
-                Some(Retention { seconds: every.as_secs() * keep as u64, count: keep as u64 })
+                Some(Retention { seconds: every.as_secs() * keep as u64, count: keep as u64, tiers: tier_counts(share) })
             }
         }
     }
 
     fn former(self, share: &Record) -> Option<Former> {
-        let mut numbers = share.list(self.former_key()).iter().filter_map(|number| number.parse::<u64>().ok());
-        let retention = Retention { seconds: numbers.next()?, count: numbers.next()? };
+        let values = share.list(self.former_key());
+        let mut numbers = values.iter().filter_map(|number| number.parse::<u64>().ok());
+        let count_of = |key: &str| values.iter().find_map(|value| value.strip_prefix(key)?.strip_prefix('=')?.parse().ok());
+        let tiers = TIERS.map(|tier| count_of(tier.key).unwrap_or(0));
+        let retention = Retention { seconds: numbers.next()?, count: numbers.next()?, tiers };
         Some(Former { retention, until: numbers.next().map(|changed| changed.saturating_add(grace_of(share).as_secs())) })
     }
 
@@ -132,18 +146,18 @@ impl Retained {
         let new = self.retention(after);
         let of_earlier = earlier.iter().flat_map(|share| [self.retention(share), self.still_held(share, now)]);
         let held = of_earlier.flatten().reduce(Retention::max);
-        let numbers = match (held, new) {
+        let values = match (held, new) {
             // Older nodes do not know the key for the events.
             _ if self == Retained::Events
                 && earlier.iter().chain([&&*after]).all(|share| share.text(key::AUDIT_KEEP).is_none()) =>
             {
                 Vec::new()
             }
-            (Some(held), None) => vec![held.seconds, held.count],
-            (Some(held), Some(new)) if new.is_shorter_than(held) => vec![held.seconds, held.count, now],
+            (Some(held), None) => held.stored(None),
+            (Some(held), Some(new)) if new.is_shorter_than(held) => held.stored(Some(now)),
             (Some(_) | None, _) => Vec::new(),
         };
-        after.set_list(self.former_key(), numbers.iter().map(u64::to_string).collect());
+        after.set_list(self.former_key(), values);
     }
 }
 
@@ -204,4 +218,10 @@ pub fn snapshots_to_keep(share: &Record, now: u64) -> Option<usize> {
     // With a shorter interval, it takes more snapshots to reach as far back as before.
     let held = former.count.max(former.seconds.div_ceil(every.as_secs().max(1)));
     Some(keep.max(usize::try_from(held).unwrap_or(usize::MAX)))
+}
+
+/// The periods of each tier of which a scheduled snapshot stays at this time.
+pub fn tiers_to_keep(share: &Record, now: u64) -> TierCounts {
+    let both = [Retained::Snapshots.retention(share), Retained::Snapshots.still_held(share, now)];
+    both.into_iter().flatten().fold(Retention::default(), Retention::max).tiers
 }

@@ -9,8 +9,55 @@ use storage::SnapshotFolder;
 use super::key::{self, Key};
 use super::{Capacity, Draft, Kind, Period, Record, Refusal, folder_of, quoted};
 
-/// Only the share that has the volume can have these keys.
+/// The rule level from which a cluster may have a backup key, and the keys in [`FOR_SECOND_SITE`].
+pub const SECOND_SITE_SINCE: u32 = 28;
+const FOR_SECOND_SITE: [&Key; 7] = [
+    key::SNAPSHOT_KEEP_HOURLY,
+    key::SNAPSHOT_KEEP_DAILY,
+    key::SNAPSHOT_KEEP_WEEKLY,
+    key::SNAPSHOT_KEEP_MONTHLY,
+    key::SNAPSHOT_LIMIT,
+    key::MIRRORED.key(),
+    key::CATALOG_BACKUP.key(),
+];
+/// Only the share that has the volume can have these keys, and those in [`FOR_SECOND_SITE`].
 const OF_VOLUME: [&Key; 3] = [key::SNAPSHOTS, key::SNAPSHOT_EVERY, key::SNAPSHOT_KEEP];
+
+/// Keeps the first snapshot of each of the last hours, days, weeks or months.
+#[derive(Debug, Clone, Copy)]
+pub struct Tier {
+    /// It has the number of those periods.
+    pub key: &'static Key,
+    /// The `strftime` format in which all times of one period are equal.
+    pub period: &'static str,
+}
+
+pub const TIERS: [Tier; 4] = [
+    Tier { key: key::SNAPSHOT_KEEP_HOURLY, period: "%F %H" },
+    Tier { key: key::SNAPSHOT_KEEP_DAILY, period: "%F" },
+    Tier { key: key::SNAPSHOT_KEEP_WEEKLY, period: "%G %V" },
+    Tier { key: key::SNAPSHOT_KEEP_MONTHLY, period: "%Y %m" },
+];
+
+/// The number of periods for each of the [`TIERS`].
+pub type TierCounts = [usize; TIERS.len()];
+
+pub(super) fn tier_counts(share: &Record) -> TierCounts {
+    TIERS.map(|tier| share.parsed(tier.key).unwrap_or(0))
+}
+
+/// The most snapshots that the share's schedule has at one time. None without a schedule.
+pub fn snapshots_at_most(share: &Record) -> Option<usize> {
+    let kept = Schedule::of(share)?.keep + tier_counts(share).iter().sum::<usize>();
+    // The node removes an old snapshot only after it has taken the new one. The same holds for the
+    // snapshot that carries a list of attributes to a mirror.
+    Some(kept + 1 + if share.flag(key::MIRRORED) { 2 } else { 0 })
+}
+
+/// True if a node below [`SECOND_SITE_SINCE`] would misread this record.
+pub fn is_for_second_site(record: &Record) -> bool {
+    record.kind == Kind::BackupKey || FOR_SECOND_SITE.iter().any(|key| record.text(key).is_some())
+}
 
 /// The schedule of a share's snapshots.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,7 +84,11 @@ pub fn meets(folder: &SnapshotFolder, path: &Path, share: &Path) -> bool {
 
 pub(super) fn read(share: &Record, catalog: &impl super::draft::Records, spec: &mut ShareSpec) {
     let schedule = Schedule::of(share).and_then(|_| catalog.record(Kind::Schedule, share.text(key::ID)?));
-    spec.schedule_problem = schedule.and_then(|schedule| schedule.text("problem").map(str::to_owned));
+    if let Some(schedule) = schedule {
+        let of_mirror = if share.flag(key::MIRRORED) { schedule.text("mirror_problem") } else { None };
+        spec.schedule_problem = schedule.text("problem").or(of_mirror).map(str::to_owned);
+    }
+    spec.was_restored = share.text(key::RESTORED_PATH).is_some_and(|path| share.text(key::PATH) == Some(path));
     spec.snapshots = snapshot_folder(share).and_then(Result::ok);
     spec.size = share.parsed(key::SIZE).map(|Capacity(bytes)| bytes);
     (spec.time_machine, spec.mac_modes, spec.mac_streams) =
@@ -45,6 +96,16 @@ pub(super) fn read(share: &Record, catalog: &impl super::draft::Records, spec: &
 }
 
 impl Draft {
+    /// Notes that nodes have served the shares' present folders. A restored cluster then does not
+    /// take a folder without `.tenure` for a new one.
+    pub fn note_restored_shares(&mut self) {
+        for share in self.all(Kind::Share) {
+            if let Some(path) = share.parsed::<String>(key::PATH) {
+                self.put(share.with(key::RESTORED_PATH, path));
+            }
+        }
+    }
+
     /// Checks these keys, once each share knows which other one it lies in.
     pub(super) fn check_snapshots(&self) -> Result<(), Refusal> {
         let all = self.all(Kind::Share);
@@ -54,7 +115,8 @@ impl Draft {
             .filter_map(|share| Some((folder_of(share)?, share)))
             .collect();
         for share in &all {
-            if let Some((key, outer)) = OF_VOLUME.iter().find(|key| share.text(key).is_some()).zip(share.list("inside").last()) {
+            let of_volume = OF_VOLUME.iter().chain(&FOR_SECOND_SITE).find(|key| share.text(key).is_some());
+            if let Some((key, outer)) = of_volume.zip(share.list("inside").last()) {
                 return Err(Refusal::Conflict(format!(
                     "{share} has the snapshots of the share at {}: set {key} there",
                     quoted(outer)
@@ -63,6 +125,18 @@ impl Draft {
             if share.text(key::SNAPSHOT_EVERY).is_some() != share.text(key::SNAPSHOT_KEEP).is_some() {
                 return Err(Refusal::Invalid(format!(
                     "{share} needs both keys of a schedule, as in snapshot_every=1h snapshot_keep=48"
+                )));
+            }
+            if Schedule::of(share).is_none()
+                && let Some(Tier { key, .. }) = TIERS.iter().find(|tier| share.text(tier.key).is_some())
+            {
+                return Err(Refusal::Invalid(format!("{share}: {key} needs a schedule, as in snapshot_every=1h snapshot_keep=48")));
+            }
+            if let Some((most, limit)) = snapshots_at_most(share).zip(share.parsed::<usize>(key::SNAPSHOT_LIMIT))
+                && most > limit
+            {
+                return Err(Refusal::Invalid(format!(
+                    "the schedule of {share} needs room for {most} snapshots, but its snapshot_limit is {limit}: keep fewer"
                 )));
             }
             let text = share.text(key::SNAPSHOTS).unwrap_or_default();

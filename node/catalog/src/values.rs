@@ -64,6 +64,7 @@ pub(super) fn named(kind: Kind, name: &str) -> Result<Record, String> {
         | Kind::Vacated
         | Kind::Former
         | Kind::SecretReversal
+        | Kind::BackupKey
         | Kind::Token => None,
     };
     match fault {

@@ -1,5 +1,6 @@
 //! `tenure doctor`: what is wrong, or will be soon.
 
+mod backup;
 mod shares;
 mod web;
 
@@ -43,7 +44,7 @@ pub(super) async fn examine(cluster: &Admin) -> Result<Diagnosis, Failure> {
     let mut findings = vec![Finding::of_cluster(majority, "quorum", report.quorum_summary())];
     findings.extend(report.health.findings);
     findings.extend(differences);
-    findings.extend(ignored_files(&connected, &addresses).await);
+    findings.extend(check_file_servers(&connected, &addresses).await);
     findings.extend(former_addresses(&connected, (&addresses, &answers.statuses), &probes).await);
     // A node needs a majority to describe the pages, because it reads the newest catalog.
     if report.survives_failures.is_some() {
@@ -88,17 +89,23 @@ async fn former_addresses(
     lost.map(|(node, _)| found(node)).collect()
 }
 
-/// The parts of the nodes' files that the catalog has replaced. A node of an older version names none.
-async fn ignored_files(cluster: &Admin, addresses: &BTreeMap<u64, String>) -> Vec<Finding> {
+/// The parts of the nodes' files that the catalog has replaced, and the backups of the catalog. A
+/// node of an older version names neither.
+async fn check_file_servers(cluster: &Admin, addresses: &BTreeMap<u64, String>) -> Vec<Finding> {
     let asked = addresses.values().map(|address| cluster.describe_file_server(address, pb::DescribeFileServerRequest {}));
     let mut findings = Vec::new();
+    let mut backups = Vec::new();
     for (node, answer) in addresses.keys().zip(futures::future::join_all(asked).await) {
         let warning = |what| Finding::of_node(Verdict::Warning, *node, "catalog", what);
         match answer {
-            Ok(described) => findings.extend(described.ignored.into_iter().map(warning)),
+            Ok(described) => {
+                findings.extend(described.ignored.into_iter().map(warning));
+                backups.extend(described.catalog_backups);
+            }
             Err(error) => findings.extend(Finding::of_failed_call(*node, "its configuration file", error)),
         }
     }
+    findings.extend(backup::check(&backups, identity::domain::now()));
     findings
 }
 

@@ -7,6 +7,7 @@
 mod address;
 mod apply;
 mod audit;
+mod backup;
 mod breaks;
 mod bundle;
 mod catalog;

@@ -1,6 +1,6 @@
 //! `tenure snapshot`: the lease table as a file, and a new cluster that begins with it.
 
-use std::io::Write;
+use std::io::{Read as _, Write};
 use std::path::{Path, PathBuf};
 use std::task::Poll;
 use std::time::Duration;
@@ -11,6 +11,8 @@ use raft::types::{ClusterId, Member};
 use raft::{Backup, BackupError};
 use serde::Serialize;
 use tempfile::NamedTempFile;
+use tenure_catalog::Draft;
+use tenure_common::catalog_backup::{self, BackupKey, MAGIC};
 use tenure_common::cluster_id::cluster_id;
 use tenure_common::config::{Config, Overrides, Size};
 use tenure_common::exit::Failure;
@@ -27,15 +29,44 @@ pub enum Snapshot {
     Save(SnapshotSave),
     /// Check that a saved table is intact, and summarize its contents
     Verify {
-        /// The saved table
-        #[arg(value_name = "FILE")]
-        file: PathBuf,
+        #[command(flatten)]
+        saved: Saved,
         /// A table for people, or JSON for scripts
         #[arg(long, short, value_name = "FORMAT", default_value = "table", ignore_case = true)]
         output: Format,
     },
     /// Restore a saved table into an empty data folder, for the first node of a new cluster
     Restore(Box<SnapshotRestore>),
+}
+
+/// A saved table, or a backup of the catalog with its key.
+#[derive(Debug, Args)]
+pub struct Saved {
+    /// A saved table; with --key, a backup of the catalog or the folder of the share that has it
+    #[arg(value_name = "FILE")]
+    pub(crate) file: PathBuf,
+    /// The file that tenure backup key has written
+    #[arg(long, value_name = "FILE")]
+    key: Option<PathBuf>,
+}
+
+impl Saved {
+    pub(crate) fn open(&self) -> Result<Backup, Failure> {
+        let path = if self.file.is_dir() { storage::catalog_backup_in(&self.file) } else { self.file.clone() };
+        let refused = |path: &Path, why: &dyn std::fmt::Display| Failure::Refused(format!("{}: {why}", path.display()));
+        let Some(key_file) = &self.key else {
+            let mut start = [0; MAGIC.len()];
+            // `open` reports a file that cannot be read.
+            if std::fs::File::open(&path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == *MAGIC {
+                return Err(Failure::Usage(format!("{} is encrypted: name the file of its key with --key", path.display())));
+            }
+            return open(&path);
+        };
+        let text = std::fs::read(key_file).and_then(rpc::text::decode).map_err(|error| refused(key_file, &error))?;
+        let key = BackupKey::parse(&text).ok_or_else(|| refused(key_file, &"it is no file of tenure backup key"))?;
+        let bytes = std::fs::read(&path).map_err(|error| refused(&path, &error))?;
+        catalog_backup::open(bytes, &key).map_err(|why| refused(&path, &why))
+    }
 }
 
 /// The arguments of `tenure snapshot save`.
@@ -54,9 +85,8 @@ pub struct SnapshotSave {
 /// The arguments of `tenure snapshot restore`.
 #[derive(Debug, Args)]
 pub struct SnapshotRestore {
-    /// The saved table
-    #[arg(value_name = "FILE")]
-    pub(crate) file: PathBuf,
+    #[command(flatten)]
+    pub(crate) saved: Saved,
     /// Configuration of the new node (TOML); the cluster name must differ from the old one
     #[arg(long, short, env = "TENURE_CONFIG", value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
@@ -153,11 +183,11 @@ impl Report for Restored {
 }
 
 /// Reads a file and builds its table: nothing less shows that it can be used.
-pub(super) fn verify(path: &Path) -> Result<SnapshotReport, Failure> {
-    open(path).map(|backup| SnapshotReport::new(path, &backup))
+pub(super) fn verify(saved: &Saved) -> Result<SnapshotReport, Failure> {
+    saved.open().map(|backup| SnapshotReport::new(&saved.file, &backup))
 }
 
-pub(crate) fn open(path: &Path) -> Result<Backup, Failure> {
+fn open(path: &Path) -> Result<Backup, Failure> {
     Backup::open(path).map_err(|error| Failure::Refused(format!("{}: {error}", path.display())))
 }
 
@@ -201,7 +231,7 @@ fn tell_wait(wait: Duration) {
 
 /// Makes the data folder of a configuration that of the first member of a new cluster with this table.
 pub(super) async fn restore(asked: SnapshotRestore) -> Result<Restored, Failure> {
-    let SnapshotRestore { file, config, overrides, output: _ } = asked;
+    let SnapshotRestore { saved, config, overrides, output: _ } = asked;
     let config = Config::load(config.as_deref(), overrides).map_err(|error| Failure::Usage(error.to_string()))?;
     if config.members.len() != 1 {
         return Err(Failure::Usage(format!(
@@ -209,13 +239,27 @@ pub(super) async fn restore(asked: SnapshotRestore) -> Result<Restored, Failure>
             config.node
         )));
     }
-    let backup = open(&file)?;
-    let snapshot = SnapshotReport::new(&file, &backup);
+    let mut backup = saved.open()?;
+    let snapshot = SnapshotReport::new(&saved.file, &backup);
+    let mut draft = Draft::new(backup.state().catalog().clone());
+    draft.note_restored_shares();
+    change_catalog(&mut backup, draft)?;
     let cluster: ClusterId = cluster_id(&config.cluster, config.restore_id);
     let identity = raft::store::Identity { cluster, node: config.node };
     let member = Member { address: config.advertise.clone() };
     restore_into(backup, &config.data, identity, member).await?;
     Ok(Restored { snapshot, node: config.node.to_string(), data: config.data.display().to_string() })
+}
+
+/// Makes a change in the catalog of a table that is about to be restored.
+pub(crate) fn change_catalog(backup: &mut Backup, draft: Draft) -> Result<(), Failure> {
+    let id = rand::random();
+    let Some(change) = draft.into_change(id) else { return Ok(()) };
+    backup.apply_orders(&change.into_orders().unwrap_or_default());
+    if backup.state().catalog().has_made(id) {
+        return Ok(());
+    }
+    Err(Failure::Refused("the saved catalog does not take the change".to_owned()))
 }
 
 /// Makes an empty folder the data folder of a cluster's only member.
@@ -245,7 +289,7 @@ pub(crate) async fn restore_into(
 pub(crate) async fn run(verb: Snapshot) -> Result<(), Failure> {
     match verb {
         Snapshot::Save(asked) => print(&save(&cluster(&asked.remote)?, &asked).await?, asked.remote.output),
-        Snapshot::Verify { file, output } => print(&verify(&file)?, output),
+        Snapshot::Verify { saved, output } => print(&verify(&saved)?, output),
         Snapshot::Restore(asked) => {
             let output = asked.output;
             print(&restore(*asked).await?, output)

@@ -6,6 +6,7 @@ use tenure_common::exit::Failure;
 use crate::address::Address;
 use crate::apply::Apply;
 use crate::audit::Audit;
+use crate::backup::Backup;
 use crate::block_on;
 use crate::breaks::Break;
 use crate::bundle::Bundle;
@@ -45,7 +46,7 @@ pub enum Verb {
     Init(Init),
     /// Set this machine up as a further node of the cluster that has made the token
     Join(Join),
-    /// Set this machine up as the first node of a lost cluster, from a saved table
+    /// Set this machine up as the first node of a lost cluster, from a saved table or a backup
     Restore(Restore),
     /// Print a token with which one more machine can join, within an hour
     Token(Remote),
@@ -131,6 +132,9 @@ pub enum Verb {
     /// Save the lease table, or restore it into a new cluster
     #[command(subcommand)]
     Snapshot(Snapshot),
+    /// Get the key of the catalog's backups, or restore a share's mirror
+    #[command(subcommand)]
+    Backup(Backup),
     /// Make, list and revoke certificates, or replace the authority
     #[command(subcommand)]
     Cert(Cert),
@@ -177,6 +181,7 @@ pub fn run(verb: Verb) -> Result<(), Failure> {
         Verb::Leader(verb) => block_on(crate::leader::run(&verb)),
         Verb::State(verb) => block_on(crate::state::run(&verb)),
         Verb::Snapshot(verb) => block_on(crate::snapshot::run(verb)),
+        Verb::Backup(verb) => block_on(crate::backup::run(&verb)),
         Verb::Cert(verb) => crate::cert::run(&verb),
         Verb::User(verb) => block_on(crate::user::run(verb)),
         Verb::Domain(verb) => block_on(crate::domain::run(verb)),

@@ -6,6 +6,7 @@
     reason = "only Tenure uses this crate, so a name that says it all needs no comment"
 )]
 
+pub mod catalog_backup;
 pub mod catalog_client;
 pub mod catalog_files;
 pub mod cluster_id;

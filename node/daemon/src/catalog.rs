@@ -1,6 +1,7 @@
 //! The catalog in a running node: changes through the log, and the SMB server that follows them.
 
 mod activity;
+mod backup;
 mod barred_users;
 mod budget;
 mod change;
@@ -69,11 +70,15 @@ pub(super) struct CatalogNode {
     rates: Mutex<Vec<rpc::proto::v1::ShareRates>>,
     /// For each share by its id, a lock that is held while this node takes a snapshot of it.
     pub(super) snapshotting: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<()>>>>,
+    /// For each share by its id, a lock that is held while this node lists a snapshot's attributes.
+    pub(super) listing_attributes: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<()>>>>,
+    /// The backups of the catalog, as this node has last found them.
+    catalog_backups: Mutex<Vec<rpc::proto::v1::CatalogBackup>>,
     pub(super) web_admin: super::web_admin::Listening,
     pub(super) guesses: super::guesses::Guesses,
     member: domain::Member,
-    /// For the domain, which calls back into the node.
-    itself: Weak<CatalogNode>,
+    /// For the domain, which calls back into the node, and for tasks that outlast a call.
+    pub(super) itself: Weak<CatalogNode>,
 }
 
 /// The parts of the node's SMB server.
@@ -128,6 +133,8 @@ impl CatalogNode {
             restricted,
             rates,
             snapshotting,
+            listing_attributes: Mutex::default(),
+            catalog_backups: Mutex::default(),
             web_admin: super::web_admin::Listening::default(),
             guesses: super::guesses::Guesses::default(),
             member: domain::Member::default(),
@@ -153,6 +160,7 @@ impl CatalogNode {
         tokio::spawn(Arc::clone(&node).share_rates());
         tokio::spawn(Arc::clone(&node).keep_up());
         tokio::spawn(Arc::clone(&node).keep_schedules());
+        tokio::spawn(Arc::clone(&node).keep_catalog_backups());
         tokio::spawn(Arc::clone(&node).sample());
         Ok(node)
     }

@@ -2,6 +2,8 @@
 
 mod command;
 mod manage;
+mod mirror;
+mod retention;
 mod schedule;
 
 use std::path::{Path, PathBuf};
@@ -12,11 +14,12 @@ use chrono::Utc;
 use files::{LateClient, Snapshotting};
 use futures::future::join_all;
 use rpc::proto::v1 as pb;
-use tenure_catalog::{Kind, Record, Schedule, folder_of, key, meets, quoted, snapshot_folder, snapshots_to_keep};
+use tenure_catalog::{Kind, Record, Schedule, folder_of, key, meets, quoted, snapshot_folder, snapshots_at_most};
 use tenure_common::config::SnapshotCommands;
 use tenure_sdk::AdminError;
 use tonic::Status;
 
+use self::retention::{Keep, outdated};
 use super::catalog::CatalogNode;
 
 /// How long a member may take to finish the writes under way, and to take a snapshot with the longest time limit of a command.
@@ -26,12 +29,44 @@ pub(super) const SNAPSHOT_WITHIN: Duration = Duration::from_secs(2 * 3600);
 const LATE_MAX: usize = 1000;
 const SCHEDULED: &str = "scheduled-";
 const MANUAL: &str = "manual-";
+/// Begins the name of a snapshot that carries the list of another one's attributes to a mirror.
+const CARRIER: &str = "mirror-";
+/// The default of `mds_max_snaps_per_dir`. A client of CephFS cannot read that setting.
+const CEPH_SNAPSHOTS_MAX: usize = 100;
 /// The time in the name of a snapshot, and its length there.
 const STAMP: (&str, usize) = ("%Y%m%dT%H%M%SZ", 16);
 /// The end of the one warning that does not count as a failure of a schedule. A node that is down causes it.
 const UNCONFIRMED: &str = "has not confirmed that its writes are in the snapshot";
 const NO_COMMAND: &str = "the node makes only snapshots of CephFS by itself, on a share without the key snapshots: name a command under \
                           [snapshots] in the configuration of each node";
+
+/// Refuses a schedule that CephFS has no room for, and a mirror of other storage. It blocks, but
+/// only for keys that change: an operator has to be able to close a share that hangs.
+pub(super) fn check_against_ceph(share: &Record, before: Option<&Record>, path: &Path) -> Result<(), String> {
+    let is_on_ceph = || match storage::is_on_ceph(path) {
+        Ok(is_on_ceph) => Ok(Some(is_on_ceph && share.text(key::SNAPSHOTS).is_none())),
+        // The check of the folder has the better words for this.
+        Err(storage::Error::NotFound) => Ok(None),
+        Err(error) => Err(format!("its folder {} cannot be used: {error}", path.display())),
+    };
+    let same_storage = before.filter(|before| [key::PATH, key::SNAPSHOTS].iter().all(|key| before.list(key) == share.list(key)));
+    let was_mirrored = before.is_some_and(|before| before.flag(key::MIRRORED));
+    if share.flag(key::MIRRORED) && !was_mirrored && is_on_ceph()? == Some(false) {
+        return Err("mirrored is for the snapshots of CephFS: copy other storage with its extended attributes".to_owned());
+    }
+    let needed = |share: &Record| if share.text(key::SNAPSHOT_LIMIT).is_some() { None } else { snapshots_at_most(share) };
+    // A schedule that an older release has let pass may stay, and may shrink.
+    if let Some(most) = needed(share)
+        && most > same_storage.and_then(needed).unwrap_or(0).max(CEPH_SNAPSHOTS_MAX)
+        && is_on_ceph()? == Some(true)
+    {
+        return Err(format!(
+            "its schedule needs room for {most} snapshots, but CephFS allows {CEPH_SNAPSHOTS_MAX}: keep fewer, or raise \
+             mds_max_snaps_per_dir and set snapshot_limit to the same number"
+        ));
+    }
+    Ok(())
+}
 
 impl CatalogNode {
     /// Checks a share's keys for snapshots against this node. It blocks.
@@ -121,9 +156,19 @@ impl CatalogNode {
             return Ok(None);
         };
         let lock = Arc::clone(self.snapshotting.lock().entry(request.share).or_default());
-        let _alone = lock.lock().await;
+        let alone = lock.lock().await;
         let taken = self.take(&served, &share, request).await;
-        taken.map(Some).map_err(|why| Status::failed_precondition(format!("cannot take a snapshot of {share}: {why}")))
+        let mut taken = taken.map_err(|why| Status::failed_precondition(format!("cannot take a snapshot of {share}: {why}")))?;
+        drop(alone);
+        if share.flag(key::MIRRORED) && !taken.name.is_empty() {
+            let listing = mirror::Listing { served, share: request.share, snapshot: taken.name.clone() };
+            if request.interval == 0 {
+                taken.warnings.extend(self.list_for_mirror(listing).await.err());
+            } else {
+                self.list_for_mirror_aside(listing);
+            }
+        }
+        Ok(Some(taken))
     }
 
     async fn take(
@@ -144,9 +189,9 @@ impl CatalogNode {
         if is_scheduled && !self.claim_interval(request, true).await? {
             return Ok(pb::TakeSnapshotResponse::default());
         }
-        let name = format!("{}{}-{}", if is_scheduled { SCHEDULED } else { MANUAL }, Utc::now().format(STAMP.0), request.share);
+        let name = new_name(if is_scheduled { SCHEDULED } else { MANUAL }, request.share);
         let maker = Maker { served, commands, share, id: request.share };
-        let keep = if is_scheduled { snapshots_to_keep(share, identity::domain::now()) } else { None };
+        let keep = if is_scheduled { Keep::of(share, identity::domain::now()) } else { None };
         if let Err(why) = maker.create(&name).await {
             // A lower number to keep has to make room also on storage that takes no more snapshots.
             let mut whys = vec![why];
@@ -194,6 +239,11 @@ impl CatalogNode {
 /// The id of the share around this one, or else its own.
 pub(super) fn outermost_id(share: &Record) -> u64 {
     share.parsed("inside").or(share.parsed(key::ID)).unwrap_or_default()
+}
+
+/// The name for a snapshot that a node takes now.
+fn new_name(start: &str, share: u64) -> String {
+    format!("{start}{}-{share}", Utc::now().format(STAMP.0))
 }
 
 fn behind_link(real: &Path) -> String {
@@ -252,7 +302,7 @@ impl Maker<'_> {
 
     /// Removes the scheduled snapshots beyond the number to keep, if there is one. The error names a snapshot that stays, even after
     /// a command that has succeeded.
-    async fn prune(&self, keep: Option<usize>) -> Result<(), String> {
+    async fn prune(&self, keep: Option<Keep>) -> Result<(), String> {
         let Some(keep) = keep else { return Ok(()) };
         let (before, mut cause) = (self.names().await?, None);
         for old in outdated(&before, self.id, keep) {
@@ -267,39 +317,11 @@ impl Maker<'_> {
 }
 
 /// The name that a node has given a snapshot of this share, within the name of an entry. A command
-/// or CephFS may have added to both ends. `start` is [`SCHEDULED`] or [`MANUAL`].
+/// or CephFS may have added to both ends. `start` is [`SCHEDULED`], [`MANUAL`] or [`CARRIER`].
 fn given_name<'a>(entry: &'a str, start: &str, share: u64) -> Option<&'a str> {
     let ending = format!("-{share}");
     let (name, rest) = entry[entry.find(start)?..].split_at_checked(start.len() + STAMP.1 + ending.len())?;
     let stamp = name.strip_prefix(start)?.strip_suffix(&ending)?;
     (chrono::NaiveDateTime::parse_from_str(stamp, STAMP.0).is_ok() && !rest.starts_with(|c: char| c.is_ascii_digit()))
         .then_some(name)
-}
-
-/// The given names of a share's scheduled snapshots beyond the newest `keep`.
-fn outdated(entries: &[String], share: u64, keep: usize) -> Vec<&str> {
-    let own = entries.iter().filter(|entry| !entry.starts_with('_')).filter_map(|entry| given_name(entry, SCHEDULED, share));
-    let mut own: Vec<&str> = own.collect();
-    own.sort_unstable();
-    own.truncate(own.len().saturating_sub(keep));
-    own
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn only_a_shares_own_scheduled_snapshots_are_outdated() {
-        let entries = [
-            "scheduled-20260103T000000Z-7",
-            "home.scheduled-20260101T000000Z-7_GMT-2026.01.01-00.00.00",
-            "scheduled-20260102T000000Z-7",
-            "scheduled-20250101T000000Z-71",
-            "_scheduled-20250101T000000Z-7_1099511627776",
-            "scheduled-by the operator-7",
-            "manual-20250101T000000Z-7",
-        ];
-        let entries = entries.map(str::to_owned);
-        assert_eq!(super::outdated(&entries, 7, 1), ["scheduled-20260101T000000Z-7", "scheduled-20260102T000000Z-7"]);
-        assert!(super::outdated(&entries, 7, 3).is_empty());
-    }
 }

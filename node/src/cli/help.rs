@@ -11,7 +11,7 @@ const TASKS: [(&str, &[&str]); 7] = [
     ),
     ("Watch the cluster", &["status", "doctor", "top", "watch", "bundle", "state"]),
     ("Find out who has or has changed a file", &["session", "file", "audit", "lock", "lease", "break", "client"]),
-    ("Maintain the nodes", &["node", "member", "leader", "server", "upgrade", "fence", "cert", "snapshot", "restore"]),
+    ("Maintain the nodes", &["node", "member", "leader", "server", "upgrade", "fence", "cert", "snapshot", "backup", "restore"]),
     ("Try it on this machine", &["demo", "chaos"]),
     ("About this program", &["version", "completions", "man"]),
 ];

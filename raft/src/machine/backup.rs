@@ -15,7 +15,7 @@ use openraft::storage::RaftLogStorage;
 use super::archive::{Archive, load};
 use super::records::Unusable;
 use crate::store::{DataDir, Identity, LogConfig, LogStore, OpenError, SnapshotFile, SnapshotStore, StoreError};
-use crate::types::{ClusterId, Member, NodeId, SnapshotMeta, StoredMembership, Vote};
+use crate::types::{ClusterId, LogId, Member, NodeId, SnapshotMeta, StoredMembership, Vote};
 
 /// What a file system puts into an empty folder by itself.
 const LOST_AND_FOUND: &str = "lost+found";
@@ -57,7 +57,9 @@ impl From<StoreError> for BackupError {
 /// A snapshot that was saved, and has proven to be what was written.
 #[derive(Debug)]
 pub struct Backup {
-    file: SnapshotFile,
+    cluster: ClusterId,
+    meta: SnapshotMeta,
+    size: u64,
     state: State,
 }
 
@@ -70,22 +72,33 @@ impl Backup {
     pub fn open(path: &Path) -> Result<Backup, BackupError> {
         let file = SnapshotFile::saved(path)?;
         let state = load(&file)?;
-        Ok(Backup { file, state })
+        Ok(Backup { cluster: file.cluster(), meta: file.meta().clone(), size: file.size(), state })
+    }
+
+    /// A table that was kept in a file of another format, with `size` bytes. Its log begins anew.
+    #[doc(hidden)]
+    pub fn of_table(state: State, cluster: ClusterId, members: BTreeMap<NodeId, Member>, size: u64) -> Result<Backup, BackupError> {
+        let first = members.keys().next().ok_or_else(|| BackupError::Unusable("it names no member".to_owned()))?;
+        let last = Some(LogId::new(Vote::new(1, *first).leader_id, 1));
+        let membership = Membership::new(vec![members.keys().copied().collect()], members);
+        let membership = membership.map_err(|error| BackupError::Unusable(error.to_string()))?;
+        let meta = SnapshotMeta { last_log_id: last, last_membership: StoredMembership::new(last, membership) };
+        Ok(Backup { cluster, meta, size, state })
     }
 
     /// The cluster that it is of.
     pub fn cluster(&self) -> ClusterId {
-        self.file.cluster()
+        self.cluster
     }
 
     /// What it covers.
     pub fn meta(&self) -> &SnapshotMeta {
-        self.file.meta()
+        &self.meta
     }
 
     /// Its size, bytes.
     pub fn size(&self) -> u64 {
-        self.file.size()
+        self.size
     }
 
     /// The lease table.
@@ -121,13 +134,13 @@ impl Backup {
     /// [`BackupError`]. A folder that was begun is of no use then, and has to be deleted before another try.
     pub fn restore(self, path: &Path, identity: Identity, member: Member) -> BoxFuture<'_, Result<(), BackupError>> {
         async move {
-            let Backup { file, mut state } = self;
-            if file.cluster() == identity.cluster {
+            let Backup { cluster, meta, size: _, mut state } = self;
+            if cluster == identity.cluster {
                 return Err(BackupError::SameCluster);
             }
             check_empty(path)?;
             tokio::time::sleep(state.begin_anew()).await;
-            let last = file.meta().last_log_id;
+            let last = meta.last_log_id;
             let members = BTreeMap::from([(identity.node, member)]);
             let membership = Membership::new(vec![BTreeSet::from([identity.node])], members).map_err(io::Error::other)?;
             let dir = DataDir::open(path, identity)?;

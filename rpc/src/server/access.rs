@@ -129,7 +129,7 @@ fn allows(role: Role, service: &str, call: &str) -> bool {
         "tenure.v1.DomainService" => matches!(call, "JoinDomain" | "ChangeAccountPassword") && role == Role::Admin,
         // ExportCatalog looks at the role again before it shows secrets.
         "tenure.v1.CatalogService" if matches!(call, "ReadCatalog" | "ExportCatalog") => matches!(role, Role::Admin | Role::Viewer),
-        "tenure.v1.CatalogService" => matches!(call, "ChangeCatalog" | "CreateToken") && role == Role::Admin,
+        "tenure.v1.CatalogService" => matches!(call, "ChangeCatalog" | "CreateToken" | "GetBackupKey") && role == Role::Admin,
         "tenure.v1.PlanService" if looks(call) => matches!(role, Role::Admin | Role::Viewer),
         "tenure.v1.PlanService" => call == "ChangeWithPlan" && role == Role::Admin,
         "tenure.v1.HelpDeskService" if looks(call) => matches!(role, Role::Admin | Role::Viewer | Role::Node(_)),

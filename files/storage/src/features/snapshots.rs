@@ -34,7 +34,7 @@ impl Volume {
     }
 
     /// Opens the folder of the snapshots of the whole volume. None if it has none.
-    fn open_snapshots(&self, resolve: Resolve<'_>) -> Result<Option<(OwnedFd, Option<Arc<SnapshotFolder>>)>> {
+    pub(super) fn open_snapshots(&self, resolve: Resolve<'_>) -> Result<Option<(OwnedFd, Option<Arc<SnapshotFolder>>)>> {
         let named = self.memory().snapshots.folder.read().clone();
         let opened = match &named {
             Some(folder) => folder.open(self.root_fd(), resolve),

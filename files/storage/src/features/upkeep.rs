@@ -2,12 +2,13 @@
 
 use std::ops::ControlFlow;
 use std::os::fd::AsFd;
+use std::path::{Path, PathBuf};
 
 use crate::base::error::{Error, Result, if_found};
 use crate::base::name::Name;
 use crate::base::sys::OFlags;
 use crate::base::{identity, sys};
-use crate::mount::folder::{self, open_directory, open_private, path_of};
+use crate::mount::folder::{self, open_directory, open_private, path_of, sync_folder};
 use crate::mount::hidden_folder;
 use crate::mount::open_entry::{OpenEntry, open_entry};
 use crate::volume::Volume;
@@ -18,6 +19,13 @@ const MIGRATED: &str = "ids-stored";
 /// The folder in the hidden one that has the last scan of each share.
 const SCANS: &str = "scans";
 const SCAN_BYTES_MAX: u64 = 64 << 20;
+/// The file in the hidden folder that has the encrypted backup of the cluster's catalog.
+const CATALOG: &str = "catalog";
+
+/// Where the share with this folder keeps the backup of the catalog.
+pub fn catalog_backup_in(share: &Path) -> PathBuf {
+    share.join(hidden_folder::HIDDEN).join(CATALOG)
+}
 
 impl Volume {
     /// Stores the ids of files to which an older version has given streams, so that a backup links
@@ -62,6 +70,27 @@ impl Volume {
             let file = open_private(open_directory(self.hidden(), SCANS)?, share.to_string(), OFlags::RDONLY | OFlags::NONBLOCK)?;
             let mut bytes = Vec::new();
             sys::read_up_to(&file, SCAN_BYTES_MAX, &mut bytes)?;
+            Ok(bytes)
+        };
+        if self.is_bare() { Ok(None) } else { if_found(read()) }
+    }
+
+    /// Replaces the backup of the catalog in one step.
+    pub fn store_catalog_backup(&self, bytes: &[u8]) -> Result<()> {
+        if self.is_read_only() {
+            return Err(Error::WriteProtected);
+        }
+        hidden_folder::replace(self.hidden(), CATALOG, bytes, true)?;
+        sync_folder(self.hidden())
+    }
+
+    /// The first bytes of that backup. None if there is none.
+    pub fn start_of_catalog_backup(&self, bytes_max: u64) -> Result<Option<Vec<u8>>> {
+        let read = || {
+            self.mount().refresh_name(self.hidden(), &Name::file(CATALOG)?);
+            let file = open_private(self.hidden(), CATALOG, OFlags::RDONLY | OFlags::NONBLOCK)?;
+            let mut bytes = Vec::new();
+            sys::read_up_to(&file, bytes_max, &mut bytes)?;
             Ok(bytes)
         };
         if self.is_bare() { Ok(None) } else { if_found(read()) }

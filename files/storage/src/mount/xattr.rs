@@ -31,7 +31,7 @@ pub(crate) fn get(file: impl AsFd, name: impl Arg + Copy) -> Result<Option<Vec<u
 
 /// Reads an attribute by path, because the node never opens a pipe or a device. The call follows
 /// no symbolic link.
-pub(crate) fn get_at(path: &Path, name: &str) -> Result<Option<Vec<u8>>> {
+pub(crate) fn get_at(path: &Path, name: impl Arg + Copy) -> Result<Option<Vec<u8>>> {
     fetch(|buffer| lgetxattr(path, name, buffer))
 }
 

@@ -9,9 +9,10 @@ use parking_lot::{Mutex, RwLock};
 
 use super::cache::item::Items;
 use super::graveyard::Graveyard;
+use super::metadata::generation::Generations;
 use super::metadata::records::Records;
 use super::{Inner, Memory, Setting, Volume};
-use crate::base::error::Result;
+use crate::base::error::{Error, Result};
 use crate::base::identity;
 use crate::base::name::Name;
 use crate::base::threads::DropOnThreads;
@@ -41,6 +42,12 @@ impl Volume {
     pub(crate) fn of_snapshot(&self, root: OwnedFd, above: Vec<Vec<u8>>) -> Result<Volume> {
         // In a subfolder, a client may have made the name of the hidden folder.
         let kept = if above.is_empty() { hidden_folder::existing(&root)? } else { None };
+        // A mirror's snapshots have no ACLs, so anybody could read a deleted private file in them.
+        if let Some((hidden, _)) = &kept
+            && Generations::are_lost(hidden)?
+        {
+            return Err(Error::NotFound);
+        }
         let (bare, facts, threads) = (kept.is_none(), identity::facts(&root)?, self.threads().clone());
         let streams = kept.map_or_else(|| root.try_clone(), |(_, streams)| Ok(streams))?;
         let mount = Arc::new(self.mount().of_snapshot(mount::is_remote(&root)?));

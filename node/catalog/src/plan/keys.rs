@@ -5,7 +5,7 @@ use ipnet::IpNet;
 use super::{Effect, Plan};
 use crate::key::{self, Flag, Key};
 use crate::retention::{Retained, grace_of};
-use crate::{Draft, Kind, Period, Record, quoted, values};
+use crate::{Draft, Kind, Period, Record, TIERS, quoted, values};
 
 /// A flag of which one value exposes something.
 struct Exposure {
@@ -270,12 +270,23 @@ impl ShareChange<'_> {
         }
         if Retained::Snapshots.deletes_sooner(before, after) {
             let [keep, every] = [key::SNAPSHOT_KEEP, key::SNAPSHOT_EVERY].map(text);
+            let of_tiers = TIERS.iter().filter_map(|tier| Some(format!(" and those of {}={}", tier.key, after.text(tier.key)?)));
+            let of_tiers: String = of_tiers.collect();
             self.risk(
                 Effect::Deletion,
                 &format!(
-                    "after a grace of {grace}, its schedule takes a snapshot every {every}, and deletes all but the newest {keep}"
+                    "after a grace of {grace}, its schedule takes a snapshot every {every}, and deletes all but the newest \
+                     {keep}{of_tiers}"
                 ),
             );
+        }
+        for (flag, consequence) in [
+            (key::MIRRORED, "a mirror of its later snapshots cannot be restored"),
+            (key::CATALOG_BACKUP, "its backup of the catalog gets no more changes"),
+        ] {
+            if before.flag(flag) && !after.flag(flag) {
+                self.risk(Effect::Deletion, consequence);
+            }
         }
         for (retained, consequence) in [
             (Retained::Bins, "deleted files no longer go to a recycle bin"),

@@ -8,7 +8,7 @@ use rand::seq::IndexedRandom as _;
 
 use super::Table;
 use crate::plan::is_warning;
-use crate::{Kind, Record, history, share_spec, snapshots_to_keep};
+use crate::{Kind, Record, history, share_spec, snapshots_to_keep, tiers_to_keep};
 
 const DAY: u64 = 24 * 3600;
 pub(super) const OFFICE: &[&str] = &[
@@ -250,6 +250,15 @@ fn a_shorter_retention_counts_only_after_a_day() {
     table.now += 30 * DAY;
     table.run("share set data recycle=1d retention_grace=1h").unwrap();
     assert_eq!(former_age(&table), Some((two_weeks, after(table.now + 3600))));
+}
+
+#[test]
+fn a_lower_tier_counts_only_after_a_day() {
+    let table = Table::after(&[
+        "share add data path=/srv/x snapshot_every=1h snapshot_keep=48 snapshot_keep_daily=30 snapshot_keep_monthly=12",
+        "share set data snapshot_keep_daily=3 snapshot_keep_weekly=4 snapshot_keep_monthly=",
+    ]);
+    assert_eq!([DAY - 1, DAY].map(|later| tiers_to_keep(&table.data(), table.now + later)), [[0, 30, 4, 12], [0, 3, 4, 0]]);
 }
 
 #[test]

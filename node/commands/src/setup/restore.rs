@@ -38,25 +38,35 @@ const REPLACED: [&str; 9] = ["cluster", "restore_id", "node", "listen", "adverti
 /// The arguments of `tenure restore`.
 #[derive(Debug, Args)]
 pub struct Restore {
-    /// A table that a node or tenure snapshot save has saved
-    #[arg(value_name = "FILE")]
-    pub(crate) file: PathBuf,
+    #[command(flatten)]
+    saved: snapshot::Saved,
+    /// Rehearse while the cluster still runs: the new one gets neither its addresses nor its domain
+    #[arg(long)]
+    drill: bool,
     #[command(flatten)]
     pub(crate) machine: Machine,
 }
 
 /// See `tenure restore`. It can be repeated if it is killed.
 pub(crate) async fn restore(asked: &Restore) -> Result<(), Failure> {
-    let (machine, mut backup) = (&asked.machine, snapshot::open(&asked.file)?);
+    let (machine, mut backup) = (&asked.machine, asked.saved.open()?);
     let old = Authorities::of(backup.state().catalog()).ok_or_else(|| {
         Failure::Usage(format!(
             "{} is of a cluster without an authority of its own: use tenure snapshot restore",
-            asked.file.display()
+            asked.saved.file.display()
         ))
     })?;
     let former = former_configuration(&machine.config, &old.current.cluster)?;
+    if asked.drill && former.is_some() {
+        let config = machine.config.display();
+        return Err(Failure::Refused(format!("{config} is of a node of this cluster, and a drill needs a machine without one")));
+    }
     let (listen, state) = place(machine, former.as_ref())?;
-    refuse_if_serving(&backup, &old.current).await?;
+    if asked.drill {
+        leave_first_site_alone(&mut backup)?;
+    } else {
+        refuse_if_serving(&backup, &old.current).await?;
+    }
     let restore_id = NonZeroU32::new(rand::random_range(1..=u32::MAX));
     let (authority, lifetime) = (Authority { restore_id, ..old.current }, old.lifetime);
     let token = Token::new(&authority, listen.to_string());
@@ -133,6 +143,20 @@ async fn refuse_if_serving(backup: &Backup, authority: &Authority) -> Result<(),
     })
 }
 
+/// Two clusters would compete for the addresses. In the domain, the second one would end the first
+/// one's channel to the controllers, and would change the password of their common account.
+fn leave_first_site_alone(backup: &mut Backup) -> Result<(), Failure> {
+    let mut draft = Draft::new(backup.state().catalog().clone());
+    for kind in [Kind::Address, Kind::Domain, Kind::Computer] {
+        draft.delete_all(kind);
+    }
+    // `tenure change undo` would bring them back.
+    for kind in [Kind::PastChange, Kind::Reversal, Kind::SecretReversal] {
+        draft.delete_all(kind);
+    }
+    snapshot::change_catalog(backup, draft)
+}
+
 /// Takes the old machines and their tokens out of the catalog. Returns an id for this node that the old cluster has not used.
 fn renew_catalog(backup: &mut Backup, authorities: Authorities, token: &Token) -> Result<NodeId, Failure> {
     let mut draft = Draft::new(backup.state().catalog().clone());
@@ -145,10 +169,9 @@ fn renew_catalog(backup: &mut Backup, authorities: Authorities, token: &Token) -
     draft.put(cluster.with("next_node", node + 1));
     draft.put(authorities.into_record());
     draft.put(token::record(&token::hash(&token.secret), identity::domain::now() + token::LASTS.as_secs()));
-    let id = rand::random();
-    backup.apply_orders(&draft.into_change(id).and_then(lease::CatalogChange::into_orders).unwrap_or_default());
-    let is_made = backup.state().catalog().has_made(id);
-    is_made.then_some(NodeId::new(node)).ok_or_else(|| Failure::Refused("the saved catalog does not take the change".to_owned()))
+    draft.note_restored_shares();
+    snapshot::change_catalog(backup, draft)?;
+    Ok(NodeId::new(node))
 }
 
 /// Moves the former node's files into a folder of their own, and the restored data into their place.

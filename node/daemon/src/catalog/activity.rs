@@ -147,6 +147,7 @@ impl CatalogNode {
             sessions,
             samples: activity.samples.clone().into(),
             ignored,
+            catalog_backups: self.catalog_backups.lock().clone(),
         }
     }
 

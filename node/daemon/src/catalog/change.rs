@@ -163,6 +163,9 @@ impl CatalogNode {
             if draft.changed().any(|(_, record)| record.is_some_and(|record| record.text(key::AUDIT_KEEP).is_some())) {
                 self.require_level(AUDIT_KEEP_SINCE).await?;
             }
+            if draft.changed().any(|(_, record)| record.is_some_and(tenure_catalog::is_for_second_site)) {
+                self.require_level(tenure_catalog::SECOND_SITE_SINCE).await?;
+            }
             let Some(change) = aside(move || draft.into_change(id).map(lease::CatalogChange::into_orders)).await? else {
                 return Ok((catalog, Some(drafted)));
             };

@@ -77,6 +77,7 @@ impl CatalogNode {
             | Kind::Vacated
             | Kind::Former
             | Kind::SecretReversal
+            | Kind::BackupKey
             | Kind::Token => false,
         }
     }
@@ -251,6 +252,7 @@ impl CatalogNode {
         if !stays("snapshots") || !stays("snapshot_every") {
             self.check_snapshots(record, path)?;
         }
+        crate::share_snapshots::check_against_ceph(record, before, path)?;
         // An operator has to be able to close a share whose file system hangs or is gone.
         if stays("path") {
             return Ok(Some(self.real_paths.lock().get(&record.parsed("id").unwrap_or_default()).unwrap_or(path).clone()));

@@ -172,6 +172,12 @@ impl CatalogService for Service {
     async fn create_token(&self, _: Request<pb::CreateTokenRequest>) -> Answer<pb::CreateTokenResponse> {
         self.0.audited(("make a join token".to_owned(), String::new()), |node| async move { node.create_token().await }).await
     }
+
+    async fn get_backup_key(&self, request: Request<pb::GetBackupKeyRequest>) -> Answer<pb::GetBackupKeyResponse> {
+        let replace = request.into_inner().replace;
+        let what = if replace { "replace the backup key" } else { "export the backup key" };
+        self.0.audited((what.to_owned(), String::new()), move |node| async move { node.backup_key(replace).await }).await
+    }
 }
 
 #[tonic::async_trait]

@@ -7,7 +7,7 @@ use rpc::proto::v1 as pb;
 use tenure_catalog::{Record, quoted};
 use tonic::Status;
 
-use super::{MANUAL, Maker, SCHEDULED, given_name, names_of, outermost_id};
+use super::{CARRIER, MANUAL, Maker, SCHEDULED, given_name, names_of, outermost_id};
 use crate::catalog::CatalogNode;
 
 /// Why a snapshot stays.
@@ -36,7 +36,7 @@ enum NotDeleted {
 /// The name that a node has given the snapshot in this entry, if a node has taken it for this
 /// share.
 fn own_name(entry: &str, share: u64) -> Option<&str> {
-    [SCHEDULED, MANUAL].iter().find_map(|start| given_name(entry, start, share))
+    [SCHEDULED, MANUAL, CARRIER].iter().find_map(|start| given_name(entry, start, share))
 }
 
 /// True if no command takes the name for an option, a pattern or a range.

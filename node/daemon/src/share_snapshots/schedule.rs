@@ -69,9 +69,9 @@ impl CatalogNode {
             Ok(taken) if taken.name.is_empty() => {}
             Ok(taken) => {
                 let problem = taken.warnings.iter().find(|warning| !warning.ends_with(UNCONFIRMED));
-                self.note_problem(request.share, problem.map(String::as_str)).await;
+                self.note_problem(request.share, "problem", problem.map(String::as_str)).await;
             }
-            Err(status) => self.note_problem(request.share, Some(status.message())).await,
+            Err(status) => self.note_problem(request.share, "problem", Some(status.message())).await,
         }
         match taken {
             // An earlier leader has had it taken.
@@ -106,13 +106,13 @@ impl CatalogNode {
     }
 
     /// Stores why a schedule has failed, or that it works. The catalog has it, so that every node shows it, whichever leads.
-    async fn note_problem(&self, share: u64, problem: Option<&str>) {
+    pub(super) async fn note_problem(&self, share: u64, key: &str, problem: Option<&str>) {
         let problem: Option<String> = problem.map(|text| text.chars().take(PROBLEM_CHARS_MAX).collect());
         let name = share.to_string();
         let prepare = |mut draft: Draft| {
             let mut record = draft.get(Kind::Schedule, &name).unwrap_or_else(|| Record::new(Kind::Schedule, &name));
-            if record.text("problem") != problem.as_deref() {
-                record.set_list("problem", problem.iter().cloned().collect());
+            if record.text(key) != problem.as_deref() {
+                record.set_list(key, problem.iter().cloned().collect());
                 draft.put(record);
             }
             std::future::ready(Ok((draft, ())))

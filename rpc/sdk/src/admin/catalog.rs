@@ -50,6 +50,8 @@ impl Admin {
         change_catalog(ChangeCatalogRequest) -> ChangeCatalogResponse;
         /// Makes a token for `tenure join`.
         create_token(CreateTokenRequest) -> CreateTokenResponse;
+        /// The key of the catalog's backups.
+        get_backup_key(GetBackupKeyRequest) -> GetBackupKeyResponse;
     }
 
     calls! { PlanServiceClient:

@@ -47,6 +47,7 @@ const TABLE: &str = "
     tenure.v1.CatalogService/ChangeCatalog                 admin
     tenure.v1.CatalogService/CreateToken                   admin
     tenure.v1.CatalogService/ExportCatalog                 admin viewer
+    tenure.v1.CatalogService/GetBackupKey                  admin
     tenure.v1.CatalogService/ReadCatalog                   admin viewer
     tenure.v1.CertificateService/ListCertificates          admin viewer
     tenure.v1.CertificateService/RevokeCertificate         admin

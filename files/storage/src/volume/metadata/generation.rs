@@ -12,19 +12,21 @@ use parking_lot::RwLock;
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::base::error::{Error, Result};
+use crate::base::error::{Error, Result, if_found};
 use crate::base::identity;
 use crate::base::name::Name;
 use crate::base::sys::{self, Mode, OFlags, XattrFlags, fgetxattr, fsetxattr, openat, readlinkat, symlinkat};
-use crate::mount::folder::texts_of;
-use crate::mount::hidden_folder;
+use crate::mount::folder::{open_private, path_of, remove_if_there, texts_of};
+use crate::mount::{hidden_folder, xattr};
 
 /// The file that nothing changes.
 const ANCHOR: &str = "anchor";
 /// On the hidden directory, in little-endian numbers of 8 bytes: a hash of the anchor's inode number and change time, then the generations, newest first.
 const GENERATIONS_XATTR: &str = "user.tenure.generations";
-/// A folder that is made once that attribute is stored. A copy without attributes still has it.
-const STORED_MARK: &str = "generation-stored";
+/// Each generation has an empty file with this prefix and with [`PROOF_XATTR`]. A copy without
+/// attributes brings the file without its attribute, also into a hidden folder that has its own.
+pub(crate) const PROOF_PREFIX: &str = "generation-proof-";
+const PROOF_XATTR: &str = "user.tenure.proof";
 const LINK_PREFIX: &str = "generation-after-";
 /// Generations that are remembered. A file that no client has seen in any of them counts as a copy.
 const GENERATIONS_MAX: usize = 24;
@@ -47,12 +49,13 @@ impl Generations {
             begin(&mut all, next);
             fsetxattr(hidden, GENERATIONS_XATTR, &[bytes_of(&[anchor]), bytes_of(&all)].concat(), XattrFlags::empty())?;
         }
-        match hidden_folder::directory(hidden, STORED_MARK) {
+        let generations =
+            Generations { all: RwLock::new(with_successors(hidden, facts.stx_ino, all)?), anchor_inode: facts.stx_ino };
+        match leave_proof(hidden, generations.current()) {
             // A full disk has to be served, so that clients can make room.
-            Ok(_) | Err(Error::DiskFull) => {}
-            Err(error) => return Err(error),
+            Ok(()) | Err(Error::DiskFull) => Ok(generations),
+            Err(error) => Err(error),
         }
-        Ok(Generations { all: RwLock::new(with_successors(hidden, facts.stx_ino, all)?), anchor_inode: facts.stx_ino })
     }
 
     /// True if no node has ever stored ids in this share.
@@ -64,7 +67,13 @@ impl Generations {
     /// the share's files are then gone too.
     pub(crate) fn are_lost(hidden: &OwnedFd) -> Result<bool> {
         let names = texts_of(sys::list(hidden)?)?;
-        let is_marked = names.iter().any(|name| name == STORED_MARK);
+        let mut is_marked = false;
+        for proof in names.iter().filter(|name| name.starts_with(PROOF_PREFIX)) {
+            if xattr::get_at(&path_of(hidden).join(proof), PROOF_XATTR)?.is_none() {
+                return Ok(true);
+            }
+            is_marked = true;
+        }
         let links: Vec<String> = names.into_iter().filter(|name| name.starts_with(LINK_PREFIX)).collect();
         if !is_marked && links.is_empty() {
             return Ok(false);
@@ -77,7 +86,7 @@ impl Generations {
         if is_marked {
             return Ok(true);
         }
-        // Older releases leave no mark. A copy of their share shows by its links, which are named
+        // Older releases leave no proof. A copy of their share shows by its links, which are named
         // after the original's anchor. A node that opens a new share makes the first link before
         // the attribute, so that one link does not count.
         let first_link = match identity::synced_facts_at(hidden, &Name::file(ANCHOR)?) {
@@ -114,6 +123,23 @@ fn open_anchor(hidden: &OwnedFd) -> Result<OwnedFd> {
         Err(Errno::EXIST) => Ok(open(OFlags::RDONLY)?),
         anchor => Ok(anchor?),
     }
+}
+
+/// Makes the proof of a generation, unless it is there. The file gets its name last, so that no node
+/// sees it without the attribute.
+fn leave_proof(hidden: &OwnedFd, generation: u64) -> Result<()> {
+    let name = format!("{PROOF_PREFIX}{generation:016x}");
+    if if_found(identity::facts_at(hidden, &Name::file(&name)?))?.is_some() {
+        return Ok(());
+    }
+    let temporary = hidden_folder::unused_name();
+    let file = open_private(hidden, &temporary, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
+    let finish = || -> Result<()> {
+        xattr::set(&file, PROOF_XATTR, &[1])?;
+        sys::sync_all(&file)?;
+        Ok(sys::renameat(hidden, &temporary, hidden, &name)?)
+    };
+    finish().or_else(|error| remove_if_there(hidden, &temporary).and(Err(error)))
 }
 
 fn begin(all: &mut Vec<u64>, next: u64) {
@@ -176,19 +202,22 @@ fn bytes_of(numbers: &[u64]) -> Vec<u8> {
 mod tests {
     use super::*;
     use crate::mount::folder::open_root;
-    use crate::mount::xattr;
 
     #[test]
     fn a_copy_without_attributes_is_noticed() {
         let folder = tempfile::tempdir().unwrap();
         let hidden = open_root(folder.path()).unwrap();
         assert_eq!(Generations::are_lost(&hidden), Ok(false));
-        Generations::open(&hidden).unwrap();
+        let proof = folder.path().join(format!("{PROOF_PREFIX}{:016x}", Generations::open(&hidden).unwrap().current()));
         assert_eq!(Generations::are_lost(&hidden), Ok(false));
+        let foreign = folder.path().join(format!("{PROOF_PREFIX}1"));
+        std::fs::write(&foreign, "").unwrap();
+        assert_eq!(Generations::are_lost(&hidden), Ok(true), "a copy was unpacked over a share");
+        std::fs::remove_file(foreign).unwrap();
         xattr::remove(&hidden, GENERATIONS_XATTR).unwrap();
         assert_eq!(Generations::are_lost(&hidden), Ok(true));
 
-        std::fs::remove_dir(folder.path().join(STORED_MARK)).unwrap();
+        std::fs::remove_file(proof).unwrap();
         assert_eq!(Generations::are_lost(&hidden), Ok(false), "another node is about to store the attribute");
         std::fs::write(folder.path().join("copy"), "").unwrap();
         std::fs::rename(folder.path().join("copy"), folder.path().join(ANCHOR)).unwrap();
