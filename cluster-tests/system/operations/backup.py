@@ -8,7 +8,7 @@ from pathlib import Path
 
 from harness.client import ALL
 from harness.cluster import AS_ROOT, SECRET, UIDS, Cluster, token_in
-from harness.host import equal, has, run, until
+from harness.host import equal, folder, has, run, until
 from harness.raw import outcome
 from harness.raw_smb import MAY_SET_LIST, Smb, unix_user, version
 
@@ -159,6 +159,28 @@ def check_no_copy_without_attributes_opens_a_file() -> None:
         run(*RSYNC, f"{whole}/", top)
         cluster.settle(1)
         assert_private(cluster, 1)
+
+
+def check_a_copy_without_attributes_stops_the_share_that_it_is_unpacked_over() -> None:
+    copy = '["/bin/sh", "-c", "rsync -aX --exclude=.snapshots {path}/ {path}/.snapshots/{name}"]'
+    with Cluster(f"[snapshots]\ncreate = {copy}", user=AS_ROOT) as cluster:
+        cluster.form(2)
+        top = share_with_private_file(cluster)
+        (top / ".snapshots").mkdir()
+        cluster.do("share", "set", "data", "snapshots=.snapshots")
+        snapshot = top / ".snapshots" / cluster.json("share", "snapshot", "data")["name"]
+        (top / "private").unlink()
+        run(*PLAIN_RSYNC, "--ignore-existing", f"{snapshot}/", top)
+        for node in (1, 2):
+            cluster.until_problem(node, "has lost its extended attributes")
+            assert outcome(Smb, "bob", "data", cluster.host(node)) != "OK"
+        run("rsync", "-aX", f"{snapshot}/", top)
+        assert_private(cluster, 2)
+
+
+def check_the_first_format_of_the_backup_still_opens() -> None:
+    (key := folder("key") / "key").write_text(f"tenure-backup-key-{SAMPLE_KEY}")
+    has(run(os.environ["TENURE_BINARY"], "snapshot", "verify", Path(__file__).with_name("backup-format-1"), "--key", key), "is intact", "level 28")
 
 
 def check_a_restored_mirror_closes_what_its_list_does_not_describe() -> None:

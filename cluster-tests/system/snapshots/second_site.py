@@ -174,7 +174,7 @@ def lose_a_site_and_return(user: tuple[str, ...], keys: list[str], addresses: li
         sites.follow(FIRST, block("Prepare the shares"))
         until("the schedule's snapshot has its list", lambda: any(top.glob(".tenure/attribute-lists/*scheduled*.gz")))
         # The turn of the hour must not bring a snapshot between two steps.
-        cluster.do("share", "set", SHARE, "snapshot_every=", "snapshot_keep=")
+        cluster.do("share", "set", SHARE, "snapshot_every=31d")
         until("the catalog has its backup", lambda: "has all changes" in cluster.ask("doctor"))
         sites.start_mirror(FIRST, SECOND)
 
@@ -205,6 +205,7 @@ def lose_a_site_and_return(user: tuple[str, ...], keys: list[str], addresses: li
         until("the bare mirror is refused", lambda: "has lost its extended attributes" in cluster.ask("doctor", on=DRILL))
         sites.follow(DRILL, drill[-1:])
         same(for_clients(cluster, DRILL, names), seen)
+        equal(cluster.json("share", "show", SHARE, on=DRILL)["snapshot_every"], None)
         Smb("alice", SHARE, cluster.host(DRILL)).put("public", b"of the drill")
         sites.follow(DRILL, block("A drill", 1))
         equal((cluster.do("export", "--secrets"), on_host(top), on_host(mirror), sorted(mirror.glob(".tenure/**/*"))), before)

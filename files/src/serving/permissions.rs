@@ -11,11 +11,7 @@ use storage::{Abilities, History, Volume};
 /// Says why the node must not serve a share. It blocks.
 pub(super) fn refusal(share: &ShareSpec, established: bool) -> storage::Result<Option<String>> {
     if let Some(copy) = copy_without_attributes(&share.path, established)? {
-        return Ok(Some(format!(
-            "its folder has lost its extended attributes, and with them the ACLs that keep files private: restore it with them, \
-             or a mirror with tenure backup restore-mirror. To serve the files without their ACLs, run rm -r {}/.tenure/generation-*",
-            copy.display()
-        )));
+        return Ok(Some(lost_attributes(copy)));
     }
     // No node has ever written to a read-only mount.
     if share.was_restored && !established && !Abilities::is_read_only_at(&share.path)? {
@@ -35,6 +31,15 @@ pub(super) fn refusal(share: &ShareSpec, established: bool) -> storage::Result<O
         Volume::keep_creation_time(&share.path)?;
     }
     Ok(None)
+}
+
+/// Says that the copy in this folder has no ACLs.
+pub(super) fn lost_attributes(copy: &Path) -> String {
+    format!(
+        "its folder has lost its extended attributes, and with them the ACLs that keep files private: restore it with them, or a \
+         mirror with tenure backup restore-mirror. To serve the files without their ACLs, run rm -r {}/.tenure/generation-*",
+        copy.display()
+    )
 }
 
 /// The share's folder, if it has lost its attributes. A new share may also lie inside such a copy.

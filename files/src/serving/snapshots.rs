@@ -123,6 +123,12 @@ impl Snapshotting {
         Threads::new(1).run(move || volume.list_attributes(&name, &resolve)).await.map_err(|error| error.to_string())
     }
 
+    /// Makes sure that a copy of an earlier snapshot is noticed, if it comes back without its attributes.
+    #[boxed]
+    pub async fn renew_proof(&self) -> Result<(), String> {
+        self.on_volume(Volume::renew_proof).await
+    }
+
     /// Replaces the backup of the catalog in the share.
     #[boxed]
     pub async fn store_catalog_backup(&self, bytes: Vec<u8>) -> Result<(), String> {

@@ -2,6 +2,7 @@
 
 mod claim;
 mod compare;
+mod copies;
 mod serve;
 
 use std::collections::BTreeSet;
@@ -68,6 +69,7 @@ struct Supervisor<'a> {
     logged: Vec<String>,
     begun: Instant,
     migrated: bool,
+    copy_watch: copies::CopyWatch,
     /// Set once the node has tried to claim the folder.
     claimant: Option<claim::Claimant>,
     rival: Option<claim::Rival>,
@@ -120,6 +122,7 @@ async fn run(
         logged: Vec::new(),
         begun: Instant::now(),
         migrated: false,
+        copy_watch: copies::CopyWatch::new(),
         claimant: None,
         rival: None,
     };
@@ -374,6 +377,7 @@ impl Supervisor<'_> {
     async fn check(&mut self, folder: &mut Folder, share: &Arc<Share>, scope: CheckScope) -> Result<(), Vec<String>> {
         if scope == CheckScope::Full {
             self.check_path(share).await?;
+            self.watch_for_copies(share).await?;
         }
         let reach = self.slot.reach.lock().clone();
         let is_compared = match reach {

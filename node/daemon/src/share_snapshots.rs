@@ -201,6 +201,9 @@ impl CatalogNode {
             }
             return Err(whys.join("; "));
         }
+        if let Err(why) = served.renew_proof().await {
+            warnings.push(format!("the nodes may not notice a restore of this snapshot without its ACLs: {why}"));
+        }
         let all = served.list().await.inspect_err(|why| warnings.push(format!("the node cannot list the snapshots: {why}")));
         let names = names_of(&all.unwrap_or_default());
         if names.iter().any(|other| other.contains(&name)) {

@@ -12,7 +12,7 @@ use crate::mount::folder::{self, open_directory, open_private, path_of, sync_fol
 use crate::mount::hidden_folder;
 use crate::mount::open_entry::{OpenEntry, open_entry};
 use crate::volume::Volume;
-use crate::volume::metadata::ids;
+use crate::volume::metadata::{ids, proof};
 
 /// A folder in the hidden one. It is there once every file with streams has its id stored.
 const MIGRATED: &str = "ids-stored";
@@ -73,6 +73,11 @@ impl Volume {
             Ok(bytes)
         };
         if self.is_bare() { Ok(None) } else { if_found(read()) }
+    }
+
+    /// Makes sure that a copy from before now is noticed, if it comes back without its attributes.
+    pub fn renew_proof(&self) -> Result<()> {
+        if self.generations().is_some() { proof::renew(self.hidden()) } else { Ok(()) }
     }
 
     /// Replaces the backup of the catalog in one step.

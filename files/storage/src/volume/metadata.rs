@@ -6,6 +6,7 @@ pub(crate) mod host_owned;
 pub(crate) mod ids;
 pub(crate) mod large_attributes;
 pub(crate) mod other_share;
+pub(crate) mod proof;
 pub(crate) mod records;
 mod security_descriptors;
 pub(crate) mod special_rights;

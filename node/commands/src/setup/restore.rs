@@ -17,7 +17,7 @@ use rpc::Tls;
 use rpc::tls::Role;
 use tenure_catalog::authority::Authority;
 use tenure_catalog::certificates::Authorities;
-use tenure_catalog::{Draft, Kind};
+use tenure_catalog::{Draft, Kind, TIERS, key};
 use tenure_common::cluster_id::cluster_id;
 use tenure_common::config::OPERATOR_FOLDER;
 use tenure_common::credentials;
@@ -40,7 +40,7 @@ const REPLACED: [&str; 9] = ["cluster", "restore_id", "node", "listen", "adverti
 pub struct Restore {
     #[command(flatten)]
     saved: snapshot::Saved,
-    /// Rehearse while the cluster still runs: the new one gets neither its addresses nor its domain
+    /// Rehearse while the cluster still runs: the new one gets no addresses, domain or schedules
     #[arg(long)]
     drill: bool,
     #[command(flatten)]
@@ -63,7 +63,7 @@ pub(crate) async fn restore(asked: &Restore) -> Result<(), Failure> {
     }
     let (listen, state) = place(machine, former.as_ref())?;
     if asked.drill {
-        leave_first_site_alone(&mut backup)?;
+        prepare_drill(&mut backup)?;
     } else {
         refuse_if_serving(&backup, &old.current).await?;
     }
@@ -145,7 +145,7 @@ async fn refuse_if_serving(backup: &Backup, authority: &Authority) -> Result<(),
 
 /// Two clusters would compete for the addresses. In the domain, the second one would end the first
 /// one's channel to the controllers, and would change the password of their common account.
-fn leave_first_site_alone(backup: &mut Backup) -> Result<(), Failure> {
+fn prepare_drill(backup: &mut Backup) -> Result<(), Failure> {
     let mut draft = Draft::new(backup.state().catalog().clone());
     for kind in [Kind::Address, Kind::Domain, Kind::Computer] {
         draft.delete_all(kind);
@@ -153,6 +153,13 @@ fn leave_first_site_alone(backup: &mut Backup) -> Result<(), Failure> {
     // `tenure change undo` would bring them back.
     for kind in [Kind::PastChange, Kind::Reversal, Kind::SecretReversal] {
         draft.delete_all(kind);
+    }
+    // CephFS removes no folder that has snapshots, and the drill's copy has to go afterwards.
+    for mut share in draft.all(Kind::Share) {
+        for key in TIERS.map(|tier| tier.key).into_iter().chain([key::SNAPSHOT_EVERY, key::SNAPSHOT_KEEP]) {
+            share.set_list(key, Vec::new());
+        }
+        draft.put(share);
     }
     snapshot::change_catalog(backup, draft)
 }

@@ -14,7 +14,7 @@ use crate::base::sys::{self, FileType, Gid, Mode, OFlags, Uid};
 use crate::mount::folder::{open_below, open_if_there, open_private, open_root, remove_if_there, sync_folder, texts_of};
 use crate::mount::hidden_folder::{self, HIDDEN};
 use crate::mount::xattr;
-use crate::volume::metadata::generation::PROOF_PREFIX;
+use crate::volume::metadata::proof;
 use crate::volume::metadata::records::Extra;
 
 const SNAPSHOTS: &str = ".snap";
@@ -94,14 +94,14 @@ pub struct Restored {
 }
 
 /// A folder that becomes the copy of a snapshot. No node serves it until it is finished, because it
-/// has a file that looks like a generation's proof without its attribute.
+/// has a file that looks like a [proof] without its attribute.
 #[derive(Debug)]
 pub struct UnfinishedCopy {
     top: OwnedFd,
 }
 
 fn mark() -> String {
-    format!("{PROOF_PREFIX}restoring")
+    format!("{}restoring", proof::PREFIX)
 }
 
 impl UnfinishedCopy {

@@ -12,21 +12,17 @@ use parking_lot::RwLock;
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::base::error::{Error, Result, if_found};
+use super::proof::{self, Proofs};
+use crate::base::error::{Error, Result};
 use crate::base::identity;
 use crate::base::name::Name;
 use crate::base::sys::{self, Mode, OFlags, XattrFlags, fgetxattr, fsetxattr, openat, readlinkat, symlinkat};
-use crate::mount::folder::{open_private, path_of, remove_if_there, texts_of};
-use crate::mount::{hidden_folder, xattr};
+use crate::mount::folder::texts_of;
 
 /// The file that nothing changes.
 const ANCHOR: &str = "anchor";
 /// On the hidden directory, in little-endian numbers of 8 bytes: a hash of the anchor's inode number and change time, then the generations, newest first.
 const GENERATIONS_XATTR: &str = "user.tenure.generations";
-/// Each generation has an empty file with this prefix and with [`PROOF_XATTR`]. A copy without
-/// attributes brings the file without its attribute, also into a hidden folder that has its own.
-pub(crate) const PROOF_PREFIX: &str = "generation-proof-";
-const PROOF_XATTR: &str = "user.tenure.proof";
 const LINK_PREFIX: &str = "generation-after-";
 /// Generations that are remembered. A file that no client has seen in any of them counts as a copy.
 const GENERATIONS_MAX: usize = 24;
@@ -44,18 +40,17 @@ impl Generations {
         let facts = identity::synced_facts(open_anchor(hidden)?)?;
         let anchor = hash(&[facts.stx_ino, identity::nanoseconds(facts.stx_ctime).cast_unsigned()]);
         let (recorded, mut all) = read(hidden)?;
-        if recorded != Some(anchor) || all.is_empty() {
+        let is_new = recorded != Some(anchor) || all.is_empty();
+        if is_new {
             let next = agree(hidden, &successor_link(facts.stx_ino, &all), hash(&[anchor, hash(&all)]))?;
             begin(&mut all, next);
             fsetxattr(hidden, GENERATIONS_XATTR, &[bytes_of(&[anchor]), bytes_of(&all)].concat(), XattrFlags::empty())?;
         }
-        let generations =
-            Generations { all: RwLock::new(with_successors(hidden, facts.stx_ino, all)?), anchor_inode: facts.stx_ino };
-        match leave_proof(hidden, generations.current()) {
-            // A full disk has to be served, so that clients can make room.
-            Ok(()) | Err(Error::DiskFull) => Ok(generations),
-            Err(error) => Err(error),
+        // A copy that has gone its own way must not keep the proof of its original.
+        if is_new || Proofs::of(hidden)?.is_empty() {
+            proof::renew(hidden)?;
         }
+        Ok(Generations { all: RwLock::new(with_successors(hidden, facts.stx_ino, all)?), anchor_inode: facts.stx_ino })
     }
 
     /// True if no node has ever stored ids in this share.
@@ -67,13 +62,11 @@ impl Generations {
     /// the share's files are then gone too.
     pub(crate) fn are_lost(hidden: &OwnedFd) -> Result<bool> {
         let names = texts_of(sys::list(hidden)?)?;
-        let mut is_marked = false;
-        for proof in names.iter().filter(|name| name.starts_with(PROOF_PREFIX)) {
-            if xattr::get_at(&path_of(hidden).join(proof), PROOF_XATTR)?.is_none() {
-                return Ok(true);
-            }
-            is_marked = true;
+        let proofs = Proofs::among(hidden, &names)?;
+        if proofs.is_one_bare() {
+            return Ok(true);
         }
+        let is_marked = !proofs.is_empty();
         let links: Vec<String> = names.into_iter().filter(|name| name.starts_with(LINK_PREFIX)).collect();
         if !is_marked && links.is_empty() {
             return Ok(false);
@@ -123,23 +116,6 @@ fn open_anchor(hidden: &OwnedFd) -> Result<OwnedFd> {
         Err(Errno::EXIST) => Ok(open(OFlags::RDONLY)?),
         anchor => Ok(anchor?),
     }
-}
-
-/// Makes the proof of a generation, unless it is there. The file gets its name last, so that no node
-/// sees it without the attribute.
-fn leave_proof(hidden: &OwnedFd, generation: u64) -> Result<()> {
-    let name = format!("{PROOF_PREFIX}{generation:016x}");
-    if if_found(identity::facts_at(hidden, &Name::file(&name)?))?.is_some() {
-        return Ok(());
-    }
-    let temporary = hidden_folder::unused_name();
-    let file = open_private(hidden, &temporary, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
-    let finish = || -> Result<()> {
-        xattr::set(&file, PROOF_XATTR, &[1])?;
-        sys::sync_all(&file)?;
-        Ok(sys::renameat(hidden, &temporary, hidden, &name)?)
-    };
-    finish().or_else(|error| remove_if_there(hidden, &temporary).and(Err(error)))
 }
 
 fn begin(all: &mut Vec<u64>, next: u64) {
@@ -202,22 +178,24 @@ fn bytes_of(numbers: &[u64]) -> Vec<u8> {
 mod tests {
     use super::*;
     use crate::mount::folder::open_root;
+    use crate::mount::xattr;
 
     #[test]
     fn a_copy_without_attributes_is_noticed() {
         let folder = tempfile::tempdir().unwrap();
         let hidden = open_root(folder.path()).unwrap();
         assert_eq!(Generations::are_lost(&hidden), Ok(false));
-        let proof = folder.path().join(format!("{PROOF_PREFIX}{:016x}", Generations::open(&hidden).unwrap().current()));
+        Generations::open(&hidden).unwrap();
         assert_eq!(Generations::are_lost(&hidden), Ok(false));
-        let foreign = folder.path().join(format!("{PROOF_PREFIX}1"));
+        let foreign = folder.path().join(format!("{}1", proof::PREFIX));
         std::fs::write(&foreign, "").unwrap();
         assert_eq!(Generations::are_lost(&hidden), Ok(true), "a copy was unpacked over a share");
         std::fs::remove_file(foreign).unwrap();
         xattr::remove(&hidden, GENERATIONS_XATTR).unwrap();
         assert_eq!(Generations::are_lost(&hidden), Ok(true));
 
-        std::fs::remove_file(proof).unwrap();
+        let names = texts_of(sys::list(&hidden).unwrap()).unwrap();
+        std::fs::remove_file(folder.path().join(names.iter().find(|name| name.starts_with(proof::PREFIX)).unwrap())).unwrap();
         assert_eq!(Generations::are_lost(&hidden), Ok(false), "another node is about to store the attribute");
         std::fs::write(folder.path().join("copy"), "").unwrap();
         std::fs::rename(folder.path().join("copy"), folder.path().join(ANCHOR)).unwrap();
