@@ -13,6 +13,8 @@ from harness.raw import outcome
 from harness.raw_smb import MAY_SET_LIST, Smb, unix_user, version
 
 DENIED = "ACCESS_DENIED"
+# It opens only the sample of a test cluster's catalog beside this file.
+SAMPLE_KEY = "f9e159f21f71d96f52c25d60049697bc3342597ecc9e0e2f4f4b3e60ee0c204e"
 # The manual's two ways to copy a share, and one that drops the attributes.
 TAR = ("tar", "--acls", "--xattrs", "--xattrs-include=*", "--numeric-owner")
 RSYNC, PLAIN_RSYNC = ("rsync", "-aHAXS", "--numeric-ids", "--delete"), ("rsync", "-a")

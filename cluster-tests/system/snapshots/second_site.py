@@ -44,6 +44,10 @@ class Sites:
         assert ended.returncode == 0, f"{command}: {ended.stdout}{ended.stderr}"
         return ended.stdout
 
+    def insist(self, node: int, command: str) -> str:
+        """The manager needs some time to load its module, and to see a change of the file system."""
+        return until(command, lambda: ended if (ended := self.shell(node, command)).returncode == 0 else None).stdout
+
     def fails(self, node: int, command: str, why: str) -> None:
         ended = self.shell(node, command)
         assert ended.returncode != 0, ended
@@ -62,8 +66,7 @@ class Sites:
                 cluster.start(node)
                 until("the node answers", lambda: cluster.tenure("share", "list", on=node).returncode == 0)
             elif command.startswith("ceph fs snapshot mirror"):
-                # The manager needs some time to load its module, and to see a change of the file system.
-                said += until(command, lambda: (ended := self.shell(node, command.replace("TOKEN", token))).returncode == 0 and f"{ended.stdout}\n")  # noqa: B023 - called at once
+                said += self.insist(node, command.replace("TOKEN", token))
             else:
                 own_files = command.replace("/etc/tenure/tenure.toml", str(cluster.config(node))).replace("/var/lib/tenure", str(cluster.state(node)))
                 said += self.do(node, own_files + " >/dev/null 2>&1" * command.startswith("cephfs-mirror"))
@@ -238,7 +241,7 @@ def lose_a_site_and_return(user: tuple[str, ...], keys: list[str], addresses: li
             alice.put(name, b"new")
             names.append(name)
         make_private(alice, names[-2])
-        cluster.do("user", "add", "carol", on=SECOND)
+        cluster.do("user", "add", "carol", "uid=1003", "gid=1003", on=SECOND)
         seen = for_clients(cluster, SECOND, names)
         sites.follow(FIRST, block("Return to the first site"))
         sites.start_mirror(SECOND, FIRST)

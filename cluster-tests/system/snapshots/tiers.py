@@ -18,8 +18,8 @@ def check_each_tier_keeps_the_first_snapshots_of_its_last_periods() -> None:
     def await_two_more() -> None:
         """The node takes the second one only after it has cleared up behind the first."""
         seen = set(os.listdir(snapshots))
-        count = len(seen)
-        until("two more are taken", lambda: seen.update(os.listdir(snapshots)) or len(seen) >= count + 2)
+        for _ in range(2):
+            seen.update(until("one more is taken", lambda: set(os.listdir(snapshots)) - seen))
 
     with Cluster(COMMANDS) as cluster:
         cluster.form()
