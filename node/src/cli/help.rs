@@ -9,7 +9,7 @@ const TASKS: [(&str, &[&str]); 8] = [
     ("Change many settings, or move from another server", &["export", "apply", "change", "import", "convert"]),
     ("Watch the cluster", &["top", "watch", "bundle", "state"]),
     ("Look into locks and caching", &["lock", "lease", "break", "client"]),
-    ("Maintain the nodes", &["node", "member", "leader", "server", "upgrade", "fence", "cert", "snapshot", "restore"]),
+    ("Maintain the nodes", &["node", "member", "leader", "server", "upgrade", "fence", "cert", "snapshot", "backup", "restore"]),
     ("Try it on this machine", &["demo", "chaos"]),
     ("About this program", &["version", "completions", "man"]),
 ];

@@ -165,6 +165,9 @@ impl CatalogNode {
             if draft.changed().any(|(_, record)| record.is_some_and(|record| record.text(key::AUDIT_KEEP).is_some())) {
                 self.require_level(AUDIT_KEEP_SINCE).await?;
             }
+            if draft.changed().any(|(_, record)| record.is_some_and(tenure_catalog::is_for_second_site)) {
+                self.require_level(tenure_catalog::SECOND_SITE_SINCE).await?;
+            }
             let sets_up_nodes = |server: &Record| server.text(key::NODE_UID).or(server.text(key::NODE_PRIVILEGES)).is_some();
             if draft.changed().any(|(_, record)| record.is_some_and(sets_up_nodes)) {
                 self.require_level(NODE_USER_SINCE).await?;

@@ -12,19 +12,17 @@ use parking_lot::RwLock;
 use rustix::io::Errno;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::proof::{self, Proofs};
 use crate::base::error::{Error, Result};
 use crate::base::identity;
 use crate::base::name::Name;
 use crate::base::sys::{self, Mode, OFlags, XattrFlags, fgetxattr, fsetxattr, openat, readlinkat, symlinkat};
 use crate::mount::folder::texts_of;
-use crate::mount::hidden_folder;
 
 /// The file that nothing changes.
 const ANCHOR: &str = "anchor";
 /// On the hidden directory, in little-endian numbers of 8 bytes: a hash of the anchor's inode number and change time, then the generations, newest first.
 const GENERATIONS_XATTR: &str = "user.tenure.generations";
-/// A folder that is made once that attribute is stored. A copy without attributes still has it.
-const STORED_MARK: &str = "generation-stored";
 const LINK_PREFIX: &str = "generation-after-";
 /// Generations that are remembered. A file that no client has seen in any of them counts as a copy.
 const GENERATIONS_MAX: usize = 24;
@@ -42,15 +40,15 @@ impl Generations {
         let facts = identity::synced_facts(open_anchor(hidden)?)?;
         let anchor = hash(&[facts.stx_ino, identity::nanoseconds(facts.stx_ctime).cast_unsigned()]);
         let (recorded, mut all) = read(hidden)?;
-        if recorded != Some(anchor) || all.is_empty() {
+        let is_new = recorded != Some(anchor) || all.is_empty();
+        if is_new {
             let next = agree(hidden, &successor_link(facts.stx_ino, &all), hash(&[anchor, hash(&all)]))?;
             begin(&mut all, next);
             fsetxattr(hidden, GENERATIONS_XATTR, &[bytes_of(&[anchor]), bytes_of(&all)].concat(), XattrFlags::empty())?;
         }
-        match hidden_folder::directory(hidden, STORED_MARK) {
-            // A full disk has to be served, so that clients can make room.
-            Ok(_) | Err(Error::DiskFull) => {}
-            Err(error) => return Err(error),
+        // A copy that has gone its own way must not keep the proof of its original.
+        if is_new || Proofs::of(hidden)?.is_empty() {
+            proof::renew(hidden)?;
         }
         Ok(Generations { all: RwLock::new(with_successors(hidden, facts.stx_ino, all)?), anchor_inode: facts.stx_ino })
     }
@@ -64,7 +62,11 @@ impl Generations {
     /// the share's files are then gone too.
     pub(crate) fn are_lost(hidden: &OwnedFd) -> Result<bool> {
         let names = texts_of(sys::list(hidden)?)?;
-        let is_marked = names.iter().any(|name| name == STORED_MARK);
+        let proofs = Proofs::among(hidden, &names)?;
+        if proofs.is_one_bare() {
+            return Ok(true);
+        }
+        let is_marked = !proofs.is_empty();
         let links: Vec<String> = names.into_iter().filter(|name| name.starts_with(LINK_PREFIX)).collect();
         if !is_marked && links.is_empty() {
             return Ok(false);
@@ -77,7 +79,7 @@ impl Generations {
         if is_marked {
             return Ok(true);
         }
-        // Older releases leave no mark. A copy of their share shows by its links, which are named
+        // Older releases leave no proof. A copy of their share shows by its links, which are named
         // after the original's anchor. A node that opens a new share makes the first link before
         // the attribute, so that one link does not count.
         let first_link = match identity::synced_facts_at(hidden, &Name::file(ANCHOR)?) {
@@ -185,10 +187,15 @@ mod tests {
         assert_eq!(Generations::are_lost(&hidden), Ok(false));
         Generations::open(&hidden).unwrap();
         assert_eq!(Generations::are_lost(&hidden), Ok(false));
+        let foreign = folder.path().join(format!("{}1", proof::PREFIX));
+        std::fs::write(&foreign, "").unwrap();
+        assert_eq!(Generations::are_lost(&hidden), Ok(true), "a copy was unpacked over a share");
+        std::fs::remove_file(foreign).unwrap();
         xattr::remove(&hidden, GENERATIONS_XATTR).unwrap();
         assert_eq!(Generations::are_lost(&hidden), Ok(true));
 
-        std::fs::remove_dir(folder.path().join(STORED_MARK)).unwrap();
+        let names = texts_of(sys::list(&hidden).unwrap()).unwrap();
+        std::fs::remove_file(folder.path().join(names.iter().find(|name| name.starts_with(proof::PREFIX)).unwrap())).unwrap();
         assert_eq!(Generations::are_lost(&hidden), Ok(false), "another node is about to store the attribute");
         std::fs::write(folder.path().join("copy"), "").unwrap();
         std::fs::rename(folder.path().join("copy"), folder.path().join(ANCHOR)).unwrap();
