@@ -14,9 +14,10 @@ pub(super) fn refusal(share: &ShareSpec, established: bool) -> storage::Result<O
     if let Some(copy) = copy_without_attributes(&share.path, established)? {
         return Ok(Some(lost_attributes(copy)));
     }
-    // No node has ever written to a read-only mount.
-    if share.was_restored && !established && !Abilities::is_read_only_at(&share.path)? {
-        let refusal = "the cluster was restored, but the share's folder lacks .tenure, so its files may lack their ACLs: mount or \
+    // Nodes cannot make `.tenure` on a read-only mount, so its absence there is no sign of a loss.
+    if share.was_restored && (!established || History::lacks_generations(&share.path)?) && !Abilities::is_read_only_at(&share.path)?
+    {
+        let refusal = "the cluster was restored, but the share's folder lacks .tenure or a part of it, so its files may lack their ACLs: mount or \
                        restore the whole folder. To serve it as it is, remove the share and add it again";
         return Ok(Some(refusal.to_owned()));
     }
@@ -54,7 +55,7 @@ fn copy_without_attributes(path: &Path, established: bool) -> storage::Result<Op
     for above in path.ancestors().skip(1) {
         match History::has_lost_attributes(above) {
             Ok(true) => return Ok(Some(above)),
-            // The node's user may only pass through many folders.
+            // The node's user often lacks the right to list a folder above the share.
             Ok(false) | Err(storage::Error::AccessDenied) => {}
             Err(error) => return Err(error),
         }

@@ -123,6 +123,12 @@ impl Snapshotting {
         Threads::new(1).run(move || volume.list_attributes(&name, &resolve)).await.map_err(|error| error.to_string())
     }
 
+    /// The name of the newest snapshot whose attributes are listed.
+    #[boxed]
+    pub async fn newest_listed(&self) -> Result<Option<String>, String> {
+        self.on_volume(Volume::newest_listed_snapshot).await
+    }
+
     /// Makes sure that a copy of an earlier snapshot is noticed, if it comes back without its attributes.
     #[boxed]
     pub async fn renew_proof(&self) -> Result<(), String> {

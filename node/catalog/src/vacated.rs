@@ -4,9 +4,9 @@
 //! A rename could otherwise open files or empty recycle bins without a word.
 //!
 //! A share that comes back with its name and path gets its id again, because NFS handles have it.
-//! NFS clients then also go on with their locks. But the table keeps volumes apart, so a lock has
-//! stopped nobody while its file was served as another volume. In that case the share gets a new
-//! id, and its clients get ESTALE.
+//! NFS clients then also keep their locks. But a lock binds only the clients of its own volume. If
+//! another volume has served the same files meanwhile, its clients may have changed locked files.
+//! In that case the share gets a new id, so that its former clients get ESTALE.
 
 use super::{Draft, Kind, Record, folder_of, key};
 

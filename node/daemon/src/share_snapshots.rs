@@ -308,12 +308,15 @@ impl Maker<'_> {
     async fn prune(&self, keep: Option<Keep>) -> Result<(), String> {
         let Some(keep) = keep else { return Ok(()) };
         let (before, mut cause) = (self.names().await?, None);
-        for old in outdated(&before, self.id, keep) {
+        // The mirror passes each removal on, and this is the only snapshot that it surely can restore.
+        let listed = if self.share.flag(key::MIRRORED) { self.served.newest_listed().await? } else { None };
+        let may_go = |name: &&str| listed.as_deref() != Some(*name);
+        for old in outdated(&before, self.id, keep).into_iter().filter(may_go) {
             cause = cause.or(self.remove(old).await.err());
         }
         let after = self.names().await?;
         // Another name in each message would change the catalog in each interval, so it names the oldest.
-        let Some(oldest) = outdated(&after, self.id, keep).first().copied() else { return Ok(()) };
+        let Some(oldest) = outdated(&after, self.id, keep).into_iter().find(may_go) else { return Ok(()) };
         let cause = cause.unwrap_or_else(|| "its removal has had no effect".to_owned());
         Err(format!("the old snapshot {oldest} stays: {cause}"))
     }

@@ -8,7 +8,8 @@ use super::{Supervisor, unusable};
 use crate::serving::permissions;
 use crate::share::Share;
 
-/// A look takes six calls to the storage, so not each check of a busy share has one.
+/// How often the node looks for a copy without attributes. That takes six calls to the storage,
+/// which is too much for each check of a busy share.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 /// The nodes notice only a copy from before the last renewal of the share's proof.
 const RENEW_EVERY: Duration = Duration::from_secs(3600);

@@ -75,7 +75,8 @@ impl Volume {
         if self.is_bare() { Ok(None) } else { if_found(read()) }
     }
 
-    /// Makes sure that a copy from before now is noticed, if it comes back without its attributes.
+    /// Gives the share's proof a new name. The nodes then notice if an earlier copy of the share is
+    /// unpacked over it without extended attributes.
     pub fn renew_proof(&self) -> Result<()> {
         if self.generations().is_some() { proof::renew(self.hidden()) } else { Ok(()) }
     }

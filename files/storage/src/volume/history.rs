@@ -56,6 +56,12 @@ impl History {
         }
     }
 
+    /// True if the hidden folder lacks the attribute that each node gives it. A copy that was cut
+    /// short can have that folder without any other sign of lost attributes.
+    pub fn lacks_generations(path: &Path) -> Result<bool> {
+        Ok(Generations::are_absent(&open_directory(open_root(path)?, HIDDEN)?))
+    }
+
     /// Notes that a folder becomes a share after its file system was tried.
     pub fn note_probed(path: &Path) -> Result<()> {
         let hidden = hidden_folder::directory(open_root(path)?, HIDDEN)?;

@@ -42,7 +42,8 @@ impl Volume {
     pub(crate) fn of_snapshot(&self, root: OwnedFd, above: Vec<Vec<u8>>) -> Result<Volume> {
         // In a subfolder, a client may have made the name of the hidden folder.
         let kept = if above.is_empty() { hidden_folder::existing(&root)? } else { None };
-        // A mirror's snapshots have no ACLs, so anybody could read a deleted private file in them.
+        // A snapshot that a mirror has copied has lost its ACLs. Today's ACL protects only a file
+        // that still exists, so anybody could read a private file that has been deleted since.
         if let Some((hidden, _)) = &kept
             && Generations::are_lost(hidden)?
         {

@@ -124,7 +124,8 @@ fn empty_folder(into: &Path, mirror: &Path) -> Result<PathBuf, Failure> {
     Err(Failure::Refused(format!("{} is not empty. Nothing was changed", shown(into))))
 }
 
-/// Allows a restore in place. That would undo the clients' work in a folder that nodes can serve.
+/// Checks and confirms a restore into the mirror's own folder. It refuses a folder that has its
+/// attributes: nodes may have served that, and the restore would undo the clients' work there.
 fn mirror_itself(mirror: PathBuf, snapshot: &Mirrored, yes: bool) -> Result<PathBuf, Failure> {
     if !History::has_lost_attributes(&mirror).map_err(|error| cannot_use(&mirror, error))? {
         return Err(Failure::Refused(format!(

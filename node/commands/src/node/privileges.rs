@@ -1,7 +1,7 @@
 //! `tenure node privileges`.
 //!
-//! The command runs as root on each machine. A node that could raise its own privileges would gain
-//! nothing from running without them.
+//! An operator has to run the command as root on each machine. The nodes cannot do it themselves,
+//! because anybody who took over a node without privileges could then make it root.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -142,8 +142,9 @@ async fn refuse_if_serving(backup: &Backup, authority: &Authority) -> Result<(),
     })
 }
 
-/// Two clusters would compete for the addresses. In the domain, the second one would end the first
-/// one's channel to the controllers, and would change the password of their common account.
+/// Takes the addresses, the domain and the schedules out of a drill's catalog. The drill would
+/// otherwise compete with the real cluster for the addresses. As the same member of the domain, it
+/// would also end that cluster's channel to the controllers, and change the account's password.
 fn prepare_drill(backup: &mut Backup) -> Result<(), Failure> {
     let mut draft = Draft::new(backup.state().catalog().clone());
     for kind in [Kind::Address, Kind::Domain, Kind::Computer] {
@@ -156,6 +157,10 @@ fn prepare_drill(backup: &mut Backup) -> Result<(), Failure> {
     // CephFS removes no folder that has snapshots, and the drill's copy has to go afterwards.
     for mut share in draft.all(Kind::Share) {
         for key in TIERS.map(|tier| tier.key).into_iter().chain([key::SNAPSHOT_EVERY, key::SNAPSHOT_KEEP]) {
+            share.set_list(key, Vec::new());
+        }
+        // The drill's catalog must not replace the backup in a copy that a real restore needs.
+        for key in [key::CATALOG_BACKUP, key::MIRRORED] {
             share.set_list(key, Vec::new());
         }
         draft.put(share);

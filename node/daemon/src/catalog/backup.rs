@@ -4,7 +4,7 @@
 //! mends a difference. So a deleted backup comes back, and so does one that a late write has replaced.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use files::Snapshotting;
 use futures::future::join_all;
@@ -20,6 +20,8 @@ use tonic::Status;
 use super::{CatalogNode, aside};
 
 const LOOK_EVERY: Duration = Duration::from_secs(10);
+/// How often the writing node reads the whole backup, whose header does not show damage behind it.
+const VERIFY_EVERY: Duration = Duration::from_secs(3600);
 /// After a change the node waits so long, so that one write covers the changes that follow at once.
 const GATHER_FOR: Duration = Duration::from_secs(1);
 /// How long the cluster may take to confirm that this node has the newest catalog.
@@ -63,6 +65,7 @@ impl CatalogNode {
     pub(super) async fn keep_catalog_backups(self: Arc<Self>) {
         let mut applied = self.applied.clone();
         let mut wanted = Wanted::of(Catalog::default());
+        let mut verified_at: Option<Instant> = None;
         loop {
             let catalog = applied.borrow_and_update().clone();
             if Fingerprint::may_differ(&catalog, &wanted.catalog) {
@@ -73,7 +76,13 @@ impl CatalogNode {
                 }
                 wanted = new;
             }
-            let found = join_all(wanted.shares.iter().map(|share| self.keep_catalog_backup(share, wanted.fingerprint))).await;
+            let is_due = verified_at.is_none_or(|time| time.elapsed() > VERIFY_EVERY);
+            let key = if is_due { BackupKey::of(&wanted.catalog) } else { None };
+            let found =
+                join_all(wanted.shares.iter().map(|share| self.keep_catalog_backup(share, wanted.fingerprint, key.as_ref()))).await;
+            if key.is_some() && found.iter().all(|backup| backup.is_current) {
+                verified_at = Some(Instant::now());
+            }
             *self.catalog_backups.lock() = found;
             match timeout(LOOK_EVERY, applied.changed()).await {
                 Ok(Ok(())) => sleep(GATHER_FOR).await,
@@ -83,7 +92,13 @@ impl CatalogNode {
         }
     }
 
-    async fn keep_catalog_backup(&self, share: &Record, fingerprint: Option<Fingerprint>) -> pb::CatalogBackup {
+    /// With a `key`, the node also checks that the whole file can be decrypted.
+    async fn keep_catalog_backup(
+        &self,
+        share: &Record,
+        fingerprint: Option<Fingerprint>,
+        key: Option<&BackupKey>,
+    ) -> pb::CatalogBackup {
         let mut found = pb::CatalogBackup { share: share.name.clone(), ..Default::default() };
         let id = share.parsed(key::ID).unwrap_or_default();
         let keep = async {
@@ -93,7 +108,16 @@ impl CatalogNode {
             let header = served.start_of_catalog_backup(HEADER_BYTES as u64).await?.and_then(|bytes| Header::read(&bytes));
             found.unix_seconds = header.map(|header| header.written);
             found.is_current = header.is_some_and(|header| header.fingerprint == fingerprint);
-            if !found.is_current && front.shares.is_first_to_serve(ShareId::new(id)) {
+            let is_writer = front.shares.is_first_to_serve(ShareId::new(id));
+            if found.is_current
+                && is_writer
+                && let Some(key) = key.cloned()
+            {
+                let bytes = served.start_of_catalog_backup(u64::MAX).await?.unwrap_or_default();
+                let opens = aside(move || catalog_backup::open(bytes, &key).is_ok()).await;
+                found.is_current = opens.map_err(|status| status.message().to_owned())?;
+            }
+            if !found.is_current && is_writer {
                 found.unix_seconds = Some(self.write_catalog_backup(&served).await?);
                 found.is_current = true;
             }

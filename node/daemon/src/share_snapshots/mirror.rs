@@ -61,10 +61,9 @@ impl CatalogNode {
     pub(super) fn list_for_mirror_aside(&self, listing: Listing) {
         let Some(node) = self.itself.upgrade() else { return };
         let Ok(alone) = self.listing_lock(listing.share).try_lock_owned() else {
-            tracing::info!(
-                name = listing.snapshot,
-                "the node still lists an earlier snapshot, so a mirror cannot restore this one"
-            );
+            // That listing may hang, and the second site then falls behind.
+            let problem = "the node still lists the ACLs of an earlier snapshot, so a mirror cannot restore the newest one";
+            tokio::spawn(async move { node.note_problem(listing.share, "mirror_problem", Some(problem)).await });
             return;
         };
         tokio::spawn(async move {

@@ -13,7 +13,8 @@ use super::{CARRIER, SCHEDULED, STAMP, given_name};
 pub(super) struct Keep {
     newest: usize,
     tiers: TierCounts,
-    /// The share is mirrored, so the listing of attributes removes the old carriers.
+    /// True if the schedule leaves the `mirror-` snapshots alone. On a mirrored share, the listing
+    /// of attributes replaces them. On any other share they are left over, and go.
     carriers: bool,
 }
 
@@ -37,7 +38,8 @@ pub(super) fn outdated(entries: &[String], share: u64, keep: Keep) -> Vec<&str> 
     let mut own = own_names(entries, SCHEDULED, share);
     let mut kept: BTreeSet<&str> = own.iter().rev().take(keep.newest).copied().collect();
     for (tier, count) in TIERS.iter().zip(keep.tiers) {
-        // The first snapshot of a period stays its first, while the last one would keep changing.
+        // A tier keeps the first snapshot of each period. That choice is final at once, whereas the
+        // last one of the running period would change with each new snapshot.
         let mut firsts = BTreeMap::new();
         for name in &own {
             if let Ok((time, _)) = NaiveDateTime::parse_and_remainder(&name[SCHEDULED.len()..], STAMP.0) {

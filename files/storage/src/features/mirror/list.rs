@@ -24,8 +24,8 @@ use crate::volume::metadata::unix::{ACCESS_ACL, DEFAULT_ACL};
 const FORMAT: [&str; 2] = ["tenure attribute list", "1"];
 /// The error for a list that is cut short, altered, or of a later format.
 pub(super) const DAMAGED: Error = Error::InvalidParameter;
-/// The kernel's security modules own these attributes. A list must not grant a capability, because
-/// the node's user writes it and root applies it.
+/// The attributes of the kernel's security modules, which a list leaves out. The node's user writes
+/// the list and root applies it, so that user could otherwise give a program a capability.
 const OF_KERNEL: [&str; 6] =
     ["security.capability", "security.selinux", "security.ima", "security.evm", "security.SMACK", "security.apparmor"];
 
@@ -92,7 +92,8 @@ impl Row {
     }
 }
 
-/// The decoder reports a wrong checksum without an error number, and the host reports with one.
+/// Tells a failure of the storage from a damaged list. Only the storage's errors have an errno;
+/// gzip reports a wrong checksum as an I/O error without one.
 fn error_of(error: csv::Error) -> Error {
     if let csv::ErrorKind::Io(error) = error.into_kind()
         && error.raw_os_error().is_some()

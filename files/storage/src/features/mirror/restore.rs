@@ -56,7 +56,8 @@ impl Mirrored {
                 }
             }
         }
-        // The sort is stable, so a list in a snapshot is tried before one that may still change.
+        // The mirror may still write to the lists in its live folder. They were found first, and
+        // the sort is stable, so the reversed loop tries a snapshot's copy of a list before them.
         candidates.sort_by_key(|candidate| candidate.seconds);
         for candidate in candidates.into_iter().rev() {
             match candidate.read_through() {
@@ -93,8 +94,9 @@ pub struct Restored {
     pub missing: u64,
 }
 
-/// A folder that becomes the copy of a snapshot. No node serves it until it is finished, because it
-/// has a file that looks like a [proof] without its attribute.
+/// A folder into which a snapshot is being restored. Until the end it has a marker file that is
+/// named like a [proof] but lacks the attribute. So the nodes take it for a copy without
+/// attributes, and do not serve it.
 #[derive(Debug)]
 pub struct UnfinishedCopy {
     top: OwnedFd,
@@ -162,7 +164,8 @@ impl UnfinishedCopy {
             done.note_missing(&row, note);
             next = reader.next_row()?;
         }
-        // After a power cut, the mark must not be gone while an attribute is.
+        // Sync first. A power cut could otherwise lose an ACL but keep the removal of the mark, and
+        // the nodes would serve that file without its ACL.
         sys::syncfs(&self.top)?;
         let hidden = open_below(&self.top, Path::new(HIDDEN))?;
         remove_if_there(&hidden, mark())?;
@@ -200,15 +203,16 @@ fn restore(entry: &Reached<'_>, row: &Row) -> Result<()> {
     replace_attributes(&file, &row.attributes)
 }
 
-/// The entry may have had a strict ACL. Its group's bits may be the mask of a POSIX ACL, so they go.
+/// Locks users out of an entry whose ACL is unknown, because that ACL may have been strict. Only
+/// the owner's bits of the mode stay: the group's may have been the mask of a lost POSIX ACL.
 fn close(entry: &Reached<'_>) -> Result<()> {
     let file = open(entry)?;
     replace_attributes(&file, &BTreeMap::from([(Extra::SecurityDescriptor.xattr().into(), CLOSED.to_vec())]))?;
     Ok(sys::fchmod(&file, Mode::from_raw_mode(u32::from(entry.facts.stx_mode) & 0o700))?)
 }
 
-/// The copy may have inherited a POSIX ACL, or lie over the files of an earlier share. So the
-/// attributes that the original has not had go.
+/// Sets the wanted attributes, and removes the others of the kinds that a list has. The file may
+/// have inherited a POSIX ACL from its folder, or have attributes left from an earlier share.
 fn replace_attributes(file: &File, wanted: &BTreeMap<OsString, Vec<u8>>) -> Result<()> {
     for name in xattr::Names::of(file)?.iter().filter(|name| is_carried(name) && !wanted.contains_key(name)) {
         xattr::remove(file, &*name)?;

@@ -14,7 +14,7 @@ use crate::mount::folder::open_directory;
 /// A regular file or a folder. No other kind of entry can have the nodes' attributes.
 pub(super) struct Reached<'a> {
     pub(super) folder: &'a OwnedFd,
-    /// The top is `.` in itself.
+    /// The entry's name in `folder`. For the top folder, `folder` is the top and the name is `.`.
     pub(super) name: &'a OsStr,
     /// From the top, whose own path is empty.
     pub(super) path: &'a Path,

@@ -9,7 +9,7 @@ use super::walk::{Reached, walk};
 use super::{EXTENSION, LISTS, is_entry_of, snapshot_of};
 use crate::base::error::{Error, Result};
 use crate::base::sys::{self, OFlags};
-use crate::mount::folder::{open_private, path_of, remove_if_there, sync_folder, texts_of};
+use crate::mount::folder::{open_if_there, open_private, path_of, remove_if_there, sync_folder, texts_of};
 use crate::mount::snapshots::{Resolve, Snapshot};
 use crate::mount::{self, hidden_folder, xattr};
 use crate::volume::Volume;
@@ -32,7 +32,8 @@ impl Volume {
         let write = || {
             let file = open_private(&lists, &unfinished, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
             let unreadable = write_list(&snapshot.open(&snapshots)?, file)?;
-            // The folders of a snapshot that was deleted meanwhile may have looked empty.
+            // Check that the snapshot still exists. If it was deleted during the walk, its folders
+            // may have looked empty, and the list would lack their files.
             self.snapshot_named(name, resolve)?;
             sys::renameat(&lists, &unfinished, &lists, &list)?;
             Ok(unreadable)
@@ -41,6 +42,13 @@ impl Volume {
         remove_older(&lists, snapshot.seconds)?;
         sync_folder(&lists)?;
         Ok(unreadable)
+    }
+
+    /// The name of the newest snapshot that has its list.
+    pub fn newest_listed_snapshot(&self) -> Result<Option<String>> {
+        let Some(lists) = open_if_there(self.hidden(), LISTS)? else { return Ok(None) };
+        let names = texts_of(sys::list(&lists)?)?;
+        Ok(names.iter().filter_map(|list| snapshot_of(list)).max().map(|(_, name)| name.to_owned()))
     }
 
     fn snapshot_named(&self, name: &str, resolve: Resolve<'_>) -> Result<Snapshot> {
@@ -69,8 +77,8 @@ fn row_of(entry: &Reached<'_>) -> Result<Row> {
     Ok(Row::new(entry, attributes))
 }
 
-/// Removes the lists from before this second, and what killed nodes have left of theirs. The last
-/// whole one stays, because the mirror may not have copied its successor's snapshot yet.
+/// Removes the lists, finished or not, of the snapshots from before `seconds`. The newest finished
+/// one of them stays: the mirror may not have the latest snapshot yet, and then needs that list.
 fn remove_older(lists: &OwnedFd, seconds: i64) -> Result<()> {
     let names = texts_of(sys::list(lists)?)?;
     let time_of = |name: &str| snapshot_of(name).map(|(time, _)| time).filter(|time| *time < seconds);

@@ -46,7 +46,8 @@ impl Generations {
             begin(&mut all, next);
             fsetxattr(hidden, GENERATIONS_XATTR, &[bytes_of(&[anchor]), bytes_of(&all)].concat(), XattrFlags::empty())?;
         }
-        // A copy that has gone its own way must not keep the proof of its original.
+        // A new generation may be a copy of another share, whose proof has the same name. Renew it,
+        // so that the nodes notice if either is later copied over the other without attributes.
         if is_new || Proofs::of(hidden)?.is_empty() {
             proof::renew(hidden)?;
         }

@@ -1,7 +1,9 @@
 //! Notices a copy without extended attributes, also one that was unpacked over a share.
 //!
-//! The hidden folder has an empty file with an attribute, and the nodes keep giving it a new name. An
-//! older copy therefore brings a file that the share lacks, and that shows whether attributes came too.
+//! A proof is an empty file with an extended attribute, in the hidden folder. A proof without its
+//! attribute shows that a copy has dropped attributes. Copying may skip a file that exists already,
+//! so the nodes keep replacing the proof by one of a new name. An older copy then has to create its
+//! own proof in the share.
 
 use std::os::fd::OwnedFd;
 
@@ -50,8 +52,8 @@ impl Proofs {
     }
 }
 
-/// Replaces the proofs that have their attribute by one of a new name. It removes only those that it
-/// has seen before, so one stays even if two nodes do this at once.
+/// Replaces the proofs that have their attribute by one of a new name. It lists the old ones before
+/// it adds its own, so two nodes that do this at once cannot both remove the other's new proof.
 pub(crate) fn renew(hidden: &OwnedFd) -> Result<()> {
     let old = Proofs::of(hidden)?;
     match add(hidden) {
