@@ -90,7 +90,7 @@ def on_host(top: Path) -> dict[str, object]:
     """The content, owners, mode and attributes of each entry. A node gives a file's id a new inode, so only the id counts."""
     found: dict[str, object] = {}
     for path in (top, *top.rglob("*")):
-        if ".tenure" not in path.parts:
+        if ".tenure" not in path.parts and not path.is_fifo():
             facts = path.lstat()
             attributes = {} if path.is_symlink() else {name: os.getxattr(path, name) for name in os.listxattr(path)}
             attributes = {name: value[:16] + value[32:] if name == "user.tenure.file" else value for name, value in attributes.items()}
@@ -141,6 +141,10 @@ def fill(cluster: Cluster, top: Path) -> list[str]:
     run("setfacl", "--set", f"u::rw,u:{NODE_UID}:rw,g::-,o::-", top / ODD_NAME)
     os.setxattr(top / ODD_NAME, "user.note", b"\0\n,\xff")
     (top / "link").symlink_to("private")
+    os.link(top / "private", top / "second name")
+    names += ["second name", "second name:fork"]
+    # The mirror leaves a pipe out, and must not stop at it.
+    os.mkfifo(top / "pipe")
     return names
 
 
@@ -189,7 +193,7 @@ def lose_a_site_and_return(user: tuple[str, ...], keys: list[str], addresses: li
         make_private(alice, "secret")
         equal(alice.change_name("secret", "swapped"), "OK")
         seen = for_clients(cluster, FIRST, names)
-        equal([name for name in names if "ACCESS_DENIED" in repr(seen[name])], ["private", "private:fork", "payroll/salaries", "closed later", "swapped"])
+        equal([name for name in names if "ACCESS_DENIED" in repr(seen[name])], ["private", "private:fork", "payroll/salaries", "closed later", "swapped", "second name", "second name:fork"])
         taken = cluster.json("share", "snapshot", SHARE)
         equal(taken["warnings"], [])
         stored = on_host(top / ".snap" / taken["name"])

@@ -114,8 +114,8 @@ impl Snapshotting {
         self.on_volume(move |volume| volume.snapshots(&resolve)).await
     }
 
-    /// Lists the extended attributes in a snapshot, for a mirror. Returns the number of entries that
-    /// the node may not read.
+    /// Lists the extended attributes in a snapshot, for a mirror. Returns the number of entries
+    /// that the node may not read.
     #[boxed]
     pub async fn list_attributes(&self, name: String) -> Result<u64, String> {
         let (volume, resolve) = (self.share.volume.clone(), self.service.settings.resolver());
@@ -123,7 +123,8 @@ impl Snapshotting {
         Threads::new(1).run(move || volume.list_attributes(&name, &resolve)).await.map_err(|error| error.to_string())
     }
 
-    /// Makes sure that a copy of an earlier snapshot is noticed, if it comes back without its attributes.
+    /// Makes sure that a copy of an earlier snapshot is noticed, if it comes back without its
+    /// attributes.
     #[boxed]
     pub async fn renew_proof(&self) -> Result<(), String> {
         self.on_volume(Volume::renew_proof).await

@@ -63,8 +63,8 @@ impl View {
         });
     }
 
-    /// The records of a state that has only this one's catalog, settings and counters. No client can
-    /// reconnect to such a state, so it also suits files from an earlier time.
+    /// The records of a state that has only this one's catalog, settings and counters. No client
+    /// can reconnect to such a state, so it also suits files from an earlier time.
     #[doc(hidden)]
     pub fn records_without_clients(&self) -> Vec<Record> {
         let bare =

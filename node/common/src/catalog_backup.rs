@@ -52,8 +52,8 @@ impl BackupKey {
     }
 }
 
-/// A hash of the records that a backup has to have. The key is one of them, so the hash helps nobody
-/// to guess a password.
+/// A hash of the records that a backup has to have. The key is one of them, so the hash helps
+/// nobody to guess a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fingerprint([u8; 32]);
 

@@ -1,8 +1,9 @@
 //! Carries extended attributes through a mirror that copies only files, as `cephfs-mirror` does.
 //!
-//! A node goes through a snapshot, and writes the attributes of its files into a list in the share's
-//! hidden folder. The mirror copies that list like any file. At the other site a command puts the
-//! attributes back on a copy of the same snapshot. A snapshot never changes, so the two always match.
+//! A node goes through a snapshot, and writes the attributes of its files into a list in the
+//! share's hidden folder. The mirror copies that list like any file. At the other site a command
+//! puts the attributes back on a copy of the same snapshot. A snapshot never changes, so the two
+//! always match.
 
 mod list;
 mod restore;

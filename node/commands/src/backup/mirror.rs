@@ -108,7 +108,8 @@ pub(super) fn run(asked: &RestoreMirror) -> Result<(), Failure> {
     )))
 }
 
-/// Makes the folder for `--into`. The restore deletes what the snapshot lacks, so it takes no other.
+/// Makes the folder for `--into`. The restore deletes what the snapshot lacks, so it takes no
+/// other.
 fn empty_folder(into: &Path, mirror: &Path) -> Result<PathBuf, Failure> {
     let absolute = std::path::absolute(into).map_err(|error| cannot_use(into, error))?;
     let existing = absolute.ancestors().find_map(|above| above.canonicalize().ok()).unwrap_or_default();

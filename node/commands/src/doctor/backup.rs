@@ -17,8 +17,8 @@ pub(super) fn check(reports: &[pb::CatalogBackup], now: u64) -> Vec<Finding> {
     by_share.into_iter().map(|(share, reports)| judge(share, &reports, now)).collect()
 }
 
-/// One node writes the backup, and the others see it only at their next look. So one node that finds
-/// it current is enough.
+/// One node writes the backup, and the others see it only at their next look. So one node that
+/// finds it current is enough.
 fn judge(share: &str, reports: &[&pb::CatalogBackup], now: u64) -> Finding {
     let share = quoted(share);
     let written = reports.iter().filter_map(|report| report.unix_seconds).max();

@@ -1,7 +1,8 @@
 //! Keeps an encrypted backup of the catalog in each share with `catalog_backup` (docs/backup.md).
 //!
-//! Each node compares the backup's header with its catalog, and the first node that serves the share
-//! mends a difference. So a deleted backup comes back, and so does one that a late write has replaced.
+//! Each node compares the backup's header with its catalog, and the first node that serves the
+//! share mends a difference. So a deleted backup comes back, and so does one that a late write has
+//! replaced.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,7 +104,8 @@ impl CatalogNode {
         pb::CatalogBackup { problem, ..found }
     }
 
-    /// Returns the backup's time. A node that is cut off writes none, because its catalog may be old.
+    /// Returns the backup's time. A node that is cut off writes none, because its catalog may be
+    /// old.
     async fn write_catalog_backup(&self, served: &Snapshotting) -> Result<u64, String> {
         let coordinator = self.coordinator.clone();
         // In a task of its own, because openraft logs an error for a question that is given up.

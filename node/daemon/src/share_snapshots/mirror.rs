@@ -1,7 +1,8 @@
-//! Makes the snapshots of a share with `mirrored` restorable at a second site (docs/second-site.md).
+//! Makes the snapshots of a share with `mirrored` restorable at a second site
+//! (docs/second-site.md).
 //!
-//! `cephfs-mirror` copies no extended attributes, so the node lists them in a file of the share. The
-//! mirror copies only snapshots, so the node then takes one more, which carries that list.
+//! `cephfs-mirror` copies no extended attributes, so the node lists them in a file of the share.
+//! The mirror copies only snapshots, so the node then takes one more, which carries that list.
 
 use std::sync::Arc;
 
@@ -35,7 +36,8 @@ impl Listing {
 
     async fn replace_carrier(&self) -> Result<(), String> {
         let carrier = new_name(CARRIER, self.share);
-        // The old carriers go even if the storage refuses the new one, which may be for lack of room.
+        // The old carriers go even if the storage refuses the new one, which may be for lack of
+        // room.
         let taken = self.served.take_of_ceph(carrier.clone()).await;
         let entries = self.served.names_of_ceph().await?;
         for old in own_names(&entries, CARRIER, self.share).into_iter().filter(|name| *name < carrier.as_str()) {

@@ -81,10 +81,13 @@ mod tests {
         let mut entries = Vec::new();
         for hour in 0..(365 + 74) * 24 {
             entries.push(format!("{SCHEDULED}{}-7", (first + chrono::Duration::hours(hour)).format(STAMP.0)));
-            let gone: Vec<String> = outdated(&entries, 7, keep).into_iter().map(str::to_owned).collect();
-            entries.retain(|entry| !gone.contains(entry));
+            if hour % 24 == 23 {
+                let gone: Vec<String> = outdated(&entries, 7, keep).into_iter().map(str::to_owned).collect();
+                entries.retain(|entry| !gone.contains(entry));
+            }
         }
-        // The last one is of 15 March 2026. Two days are among the hours, and 1 March among the days.
+        // The last one is of 15 March 2026. Two days are among the hours, and 1 March among the
+        // days.
         assert_eq!(entries.len(), 48 + 28 + 11);
         assert_eq!(entries[0], "scheduled-20250401T000000Z-7");
         assert_eq!(entries[11], "scheduled-20260214T000000Z-7");

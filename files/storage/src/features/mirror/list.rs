@@ -1,8 +1,8 @@
 //! The format of a list of attributes: CSV in gzip, whose checksum shows that the list is whole.
 //!
 //! The first row names the format. Each other row has a path, the mode with the file's type, the
-//! uid, the gid, the size and the second of the last write. Then follow the names of the attributes,
-//! each with its value in Base64. The rows are in the order of their paths.
+//! uid, the gid, the size and the second of the last write. Then follow the names of the
+//! attributes, each with its value in Base64. The rows are in the order of their paths.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};

@@ -42,7 +42,8 @@ impl Mirrored {
         let Some(snapshots) = open_if_there(&top, SNAPSHOTS)? else { return Ok(None) };
         let mut entries = texts_of(sys::list_owned(snapshots)?)?;
         entries.retain(|entry| entry != "." && entry != "..");
-        // A snapshot's list is written after it, so only later snapshots and the folder itself have it.
+        // A snapshot's list is written after it, so only later snapshots and the folder itself have
+        // it.
         let places = std::iter::once(PathBuf::new()).chain(entries.iter().map(|entry| Path::new(SNAPSHOTS).join(entry)));
         let mut candidates = Vec::new();
         for folder in places.map(|place| place.join(HIDDEN).join(LISTS)) {
@@ -200,7 +201,8 @@ fn restore(entry: &Reached<'_>, row: &Row) -> Result<()> {
     replace_attributes(&file, &row.attributes)
 }
 
-/// The entry may have had a strict ACL. Its group's bits may be the mask of a POSIX ACL, so they go.
+/// The entry may have had a strict ACL. Its group's bits may be the mask of a POSIX ACL, so they
+/// go.
 fn close(entry: &Reached<'_>) -> Result<()> {
     let file = open(entry)?;
     replace_attributes(&file, &BTreeMap::from([(Extra::SecurityDescriptor.xattr().into(), CLOSED.to_vec())]))?;

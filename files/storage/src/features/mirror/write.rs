@@ -18,8 +18,9 @@ use crate::volume::Volume;
 const UNFINISHED: &str = ".part";
 
 impl Volume {
-    /// Writes the list for the snapshot with this name, which takes some calls for each file. Returns
-    /// the number of files and folders that the node may not read, and that the list therefore lacks.
+    /// Writes the list for the snapshot with this name, which takes some calls for each file.
+    /// Returns the number of files and folders that the node may not read, and that the list
+    /// therefore lacks.
     pub fn list_attributes(&self, name: &str, resolve: Resolve<'_>) -> Result<u64> {
         if self.is_read_only() {
             return Err(Error::WriteProtected);
@@ -62,7 +63,8 @@ fn row_of(entry: &Reached<'_>) -> Result<Row> {
     let path = path_of(entry.folder).join(entry.name);
     let mut attributes = BTreeMap::new();
     for name in xattr::Names::at(&path)?.iter().filter(|name| is_carried(name)) {
-        // A snapshot never changes, so a listed attribute that is missing is a fault of the storage.
+        // A snapshot never changes, so a listed attribute that is missing is a fault of the
+        // storage.
         let value = xattr::get_at(&path, &*name)?.ok_or(Error::Busy)?;
         attributes.insert(name, value);
     }

@@ -1,7 +1,8 @@
 //! Notices a copy without extended attributes, also one that was unpacked over a share.
 //!
-//! The hidden folder has an empty file with an attribute, and the nodes keep giving it a new name. An
-//! older copy therefore brings a file that the share lacks, and that shows whether attributes came too.
+//! The hidden folder has an empty file with an attribute, and the nodes keep giving it a new name.
+//! An older copy therefore brings a file that the share lacks, and that shows whether attributes
+//! came too.
 
 use std::os::fd::OwnedFd;
 
@@ -50,8 +51,8 @@ impl Proofs {
     }
 }
 
-/// Replaces the proofs that have their attribute by one of a new name. It removes only those that it
-/// has seen before, so one stays even if two nodes do this at once.
+/// Replaces the proofs that have their attribute by one of a new name. It removes only those that
+/// it has seen before, so one stays even if two nodes do this at once.
 pub(crate) fn renew(hidden: &OwnedFd) -> Result<()> {
     let old = Proofs::of(hidden)?;
     match add(hidden) {
