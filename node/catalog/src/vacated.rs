@@ -4,9 +4,9 @@
 //! A rename could otherwise open files or empty recycle bins without a word.
 //!
 //! A share that comes back with its name and path gets its id again, because NFS handles have it.
-//! NFS clients then also go on with their locks. But the table keeps volumes apart, so a lock has
-//! stopped nobody while its file was served as another volume. In that case the share gets a new
-//! id, and its clients get ESTALE.
+//! NFS clients then also keep their locks. But a lock binds only the clients of its own volume. If
+//! another volume has served the same files meanwhile, its clients may have changed locked files.
+//! In that case the share gets a new id, so that its former clients get ESTALE.
 
 use super::{Draft, Kind, Record, folder_of, key};
 
@@ -49,17 +49,15 @@ impl Draft {
         }
     }
 
-    /// The id that a new share takes over from its former self, unless another volume has had its
-    /// files meanwhile.
-    pub(super) fn id_to_resume(&self, share: &Record) -> Option<u64> {
-        let former = self.former_self(share).filter(|former| former.text(SUPERSEDED).is_none())?;
-        former.parsed(key::ID)
-    }
-
-    /// True if the new share of this name lies in another volume than its former self.
-    pub(super) fn has_other_volume_than_before(&self, name: &str) -> bool {
+    /// True if the share of this name comes back to a path with the id that it had there, although
+    /// its files have been in another volume since, or are now.
+    pub(super) fn would_resume_dead_locks(&self, name: &str) -> bool {
         let Some(share) = self.get(Kind::Share, name) else { return false };
-        self.former_self(&share).is_some_and(|former| volume_of(&former) != volume_of(&share))
+        // A share that has had its path before this change has no predecessor.
+        let Some(predecessor) = self.predecessor(&share) else { return false };
+        let formers = [Some(predecessor), self.former_self(&share)];
+        let mut with_same_id = formers.into_iter().flatten().filter(|former| former.text(key::ID) == share.text(key::ID));
+        with_same_id.any(|former| former.text(SUPERSEDED).is_some() || volume_of(&former) != volume_of(&share))
     }
 
     /// Marks the former shares whose files a share of this change serves as another volume.
