@@ -114,8 +114,8 @@ impl Snapshotting {
         self.on_volume(move |volume| volume.snapshots(&resolve)).await
     }
 
-    /// Lists the extended attributes in a snapshot, for a mirror. Returns the number of entries
-    /// that the node may not read.
+    /// Lists the extended attributes in a snapshot, for a mirror. Returns the number of entries that
+    /// the node may not read.
     #[boxed]
     pub async fn list_attributes(&self, name: String) -> Result<u64, String> {
         let (volume, resolve) = (self.share.volume.clone(), self.service.settings.resolver());
