@@ -16,7 +16,7 @@ License: MIT OR Apache-2.0
 Requires: shadow-utils, systemd, util-linux
 Requires(post): systemd
 # The clients of Kerberos and LDAP, for a domain.
-Recommends: cyrus-sasl-gssapi, krb5-workstation, openldap-clients
+Recommends: cyrus-sasl-gssapi, krb5-workstation, openldap-clients, rsync
 
 %description
 %{getenv:TENURE_DESCRIPTION}

@@ -73,7 +73,7 @@ OTHER_KEYS = """
     id path comment browseable nfs_path nfs_root_squash nfs_delegations nfs_snapshots permissions admins force_user force_group create_mask directory_mask force_create_mode force_directory_mode
     inherit_acls inherit_permissions lists_only show_dot_files homes hide_unreadable delete_vetoed samba_formats snapshots snapshot_every snapshot_keep retention_grace size
     snapshot_keep_hourly snapshot_keep_daily snapshot_keep_weekly snapshot_keep_monthly snapshot_limit mirrored catalog_backup
-    max_iops max_bandwidth time_machine mac_modes mac_streams audit follow_symlinks unix_files hide_if_denied early_answers continuously_available scale_out
+    max_iops max_bandwidth time_machine mac_modes mac_streams audit audit_keep follow_symlinks unix_files hide_if_denied early_answers continuously_available scale_out
     force_level2_oplock restrict_exclusive_opens force_shared_delete stages_share_epoch break_timeout persistent_lease_break_timeout
     persistent_oplock_break_timeout durable_timeout guest_only acl_attribute make_folders recycle recycle_except prefer_encryption"""
 

@@ -60,7 +60,7 @@ impl Purpose {
             Purpose::Office => vec![(key::RECYCLE, "30d"), (key::RECYCLE_EXCEPT, "~$*,*.tmp")],
             Purpose::Homes => vec![(key::MAKE_FOLDERS, "true")],
             Purpose::TimeMachine => vec![(key::TIME_MACHINE, "true"), (key::MAKE_FOLDERS, "true")],
-            Purpose::Linux => vec![(key::PERMISSIONS, "unix"), (key::CREATE_MASK, "0760"), (key::DIRECTORY_MASK, "0770")],
+            Purpose::Linux => vec![(key::PERMISSIONS, "unix"), (key::CREATE_MASK, "0660"), (key::DIRECTORY_MASK, "0770")],
             Purpose::VirtualMachines => vec![(key::CONTINUOUSLY_AVAILABLE, "true")],
         }
     }

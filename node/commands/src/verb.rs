@@ -46,7 +46,7 @@ pub enum Verb {
     Init(Init),
     /// Set this machine up as a further node of the cluster that has made the token
     Join(Join),
-    /// Set this machine up as the first node of a lost cluster, from a saved table or a backup
+    /// Set this machine up as the first node of a lost cluster, from a saved state or a backup
     Restore(Restore),
     /// Print a token with which one more machine can join, within an hour
     Token(Remote),
@@ -126,10 +126,10 @@ pub enum Verb {
     Leader(Leader),
     /// Write the state of the cluster to a file, to attach to a bug report
     Bundle(Bundle),
-    /// Compare the lease tables of the nodes
+    /// Compare the open files and locks that the nodes have recorded
     #[command(subcommand)]
     State(State),
-    /// Save the lease table, or restore it into a new cluster
+    /// Save the cluster's state, or restore it into a new cluster
     #[command(subcommand)]
     Snapshot(Snapshot),
     /// Get the key of the catalog's backups, or restore a share's mirror
