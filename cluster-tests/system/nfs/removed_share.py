@@ -7,7 +7,7 @@ from harness import guest_calls
 from harness.client import OK, status
 from harness.cluster import NETWORK, put
 from harness.guest import booted
-from harness.host import equal, until
+from harness.host import equal, has, until
 from harness.kinds import LEASE_SECONDS, exporting
 from harness.machines import NODES, V4, holders
 
@@ -91,9 +91,10 @@ def check_a_lock_outlasts_the_removal() -> None:
         for node in NODES:
             with cluster.fault("kill", node):
                 pass
-        cluster.do("share", "add", "second", "--path", host)
+        (link := cluster.root / "link").symlink_to(host)
+        cluster.do("share", "add", "second", "--path", link)
         cluster.do("share", "remove", "second")
-        cluster.do("apply", export, "--yes")
+        has(cluster.do("apply", export, "--yes"), "have to mount again")
         cluster.settle()
         equal([rival_locks(f"last-{name}") for name in held], [OK, OK])
         equal([linux.error(guest_calls.write, descriptor, b"late") for descriptor in holders_of_lock], ["ESTALE", "ESTALE"])

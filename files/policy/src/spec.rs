@@ -82,8 +82,10 @@ pub struct ShareSpec {
     pub snapshots: Option<SnapshotFolder>,
     /// Why the last snapshot of its schedule has failed, or has left older ones behind.
     pub schedule_problem: Option<String>,
-    /// The share had this folder when its cluster was restored, so nodes have served that before.
+    /// The share has come from a restored catalog, so nodes have served its files before.
     pub was_restored: bool,
+    /// A restored share has moved since, so its folder may be a new and empty one.
+    pub may_be_empty: bool,
     /// The size that clients see, in bytes. CephFS enforces it.
     pub size: Option<u64>,
     /// The node makes a user's folder at the first connect.

@@ -15,8 +15,7 @@ pub(super) fn refusal(share: &ShareSpec, established: bool) -> storage::Result<O
         return Ok(Some(lost_attributes(copy)));
     }
     // Nodes cannot make `.tenure` on a read-only mount, so its absence there is no sign of a loss.
-    if share.was_restored && (!established || History::lacks_generations(&share.path)?) && !Abilities::is_read_only_at(&share.path)?
-    {
+    if share.was_restored && lacks_hidden_folder(share)? && !Abilities::is_read_only_at(&share.path)? {
         let refusal = "the cluster was restored, but the share's folder lacks .tenure or a part of it, so its files may lack their ACLs: mount or \
                        restore the whole folder. To serve it as it is, remove the share and add it again";
         return Ok(Some(refusal.to_owned()));
@@ -33,6 +32,15 @@ pub(super) fn refusal(share: &ShareSpec, established: bool) -> storage::Result<O
         Volume::keep_creation_time(&share.path)?;
     }
     Ok(None)
+}
+
+/// True if a restored share's folder should have a whole `.tenure`, and has none.
+fn lacks_hidden_folder(share: &ShareSpec) -> storage::Result<bool> {
+    match History::of(&share.path)? {
+        History::Empty => Ok(!share.may_be_empty),
+        History::Unserved => Ok(true),
+        History::Unprobed | History::Probed => History::lacks_generations(&share.path),
+    }
 }
 
 /// Says that the copy in this folder has no ACLs.

@@ -1,6 +1,6 @@
 //! A catalog with edits that are not made yet, and the checks of the whole.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use lease::{Catalog, CatalogChange, CatalogKey, CatalogShares};
@@ -18,6 +18,8 @@ pub struct Draft {
     pub(super) edits: Arc<BTreeMap<CatalogKey, (Kind, Option<Record>)>>,
     /// One sentence for each setting that probably does not do what its operator means.
     pub(super) slips: Vec<String>,
+    /// See [`Draft::set_busy_volumes`].
+    pub(super) busy_volumes: BTreeSet<u64>,
 }
 
 /// The catalog before a change, or after it.
@@ -39,7 +41,7 @@ impl Records for Draft {
 
 impl Draft {
     pub fn new(base: Catalog) -> Draft {
-        Draft { base, edits: Arc::default(), slips: Vec::new() }
+        Draft { base, edits: Arc::default(), slips: Vec::new(), busy_volumes: BTreeSet::new() }
     }
 
     pub fn base(&self) -> &Catalog {

@@ -170,7 +170,7 @@ fn has_settings(record: &Record, settings: &[pb::CatalogSetting]) -> bool {
     };
     let mut changed = record.clone();
     for Setting { key, how, values, .. } in &settings {
-        changed.set_list(*key, changed_list(key, changed.list(*key), *how, values.clone()));
+        changed.set_list(key, changed_list(key, changed.list(key), *how, values.clone()));
     }
     let is_equal = |setting: &Setting| {
         // The catalog spells a name as its account does.

@@ -190,7 +190,7 @@ impl Draft {
             self.give_new_id(share, &mut ids);
             self.nest_shares()?;
         }
-        self.note_superseded_shares();
+        self.count_arrival();
         self.check_snapshots()
     }
 

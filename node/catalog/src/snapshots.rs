@@ -88,7 +88,8 @@ pub(super) fn read(share: &Record, catalog: &impl super::draft::Records, spec: &
         let of_mirror = if share.flag(key::MIRRORED) { schedule.text("mirror_problem") } else { None };
         spec.schedule_problem = schedule.text("problem").or(of_mirror).map(str::to_owned);
     }
-    spec.was_restored = share.text(key::RESTORED_PATH).is_some_and(|path| share.text(key::PATH) == Some(path));
+    spec.was_restored = share.text(key::RESTORED_PATH).is_some();
+    spec.may_be_empty = share.text(key::RESTORED_PATH) != share.text(key::PATH);
     spec.snapshots = snapshot_folder(share).and_then(Result::ok);
     spec.size = share.parsed(key::SIZE).map(|Capacity(bytes)| bytes);
     (spec.time_machine, spec.mac_modes, spec.mac_streams) =

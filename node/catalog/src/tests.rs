@@ -35,18 +35,20 @@ struct Table {
     now: u64,
     last_plan: Plan,
     last_consent: u64,
+    busy_volumes: std::collections::BTreeSet<u64>,
 }
 
 impl Table {
     fn new() -> Table {
         let mut state = State::new();
         drop(state.apply_action(&ActionEntry::new(LogTime::ZERO, None, Command::RaiseRules { level: CATALOG_SINCE }.into())));
-        Table { state, now: 1000, last_plan: Plan::default(), last_consent: 0 }
+        Table { state, now: 1000, last_plan: Plan::default(), last_consent: 0, busy_volumes: [].into() }
     }
 
     /// Returns the number of differences.
     fn change(&mut self, edit: impl FnOnce(&mut Draft) -> Result<(), Refusal>) -> Result<u64, String> {
         let mut draft = Draft::new(self.state.catalog().clone());
+        draft.set_busy_volumes(self.busy_volumes.clone());
         edit(&mut draft)
             .map(|()| draft.delay_deletions(self.now))
             .and_then(|()| draft.check(&[]))
@@ -225,20 +227,41 @@ fn a_share_that_comes_back_with_its_name_and_path_has_its_id() {
 }
 
 #[test]
-fn a_share_gets_a_new_id_if_its_files_have_been_in_another_volume() {
-    let id_after = |commands: &[&str]| Table::after(commands).list(Kind::Share, "a", "id").concat();
-    let [add, remove] = ["share add a path=/srv/x/a", "share remove a"];
-    for other in ["share add b path=/srv/x/a", "share add b path=/srv/x", "share add b path=/srv/x/a/below"] {
-        assert_eq!(id_after(&[add, remove, other, "share remove b", add]), "1003", "{other}");
+fn a_share_with_locks_gets_a_new_id_after_another_volume_has_come() {
+    // Clients hold locks in the volume of the first share, or in none.
+    let keeps_id = |commands: &[&str], has_locks: bool| {
+        let mut table = Table::new();
+        table.busy_volumes.extend(has_locks.then_some(1001));
+        let mut ids = Vec::new();
+        for command in commands {
+            table.run(command).unwrap();
+            ids.extend(Record::find(table.state.catalog(), Kind::Share, "a").map(|share| share.list("id").concat()));
+        }
+        ids.first() == ids.last()
+    };
+    let [add, remove, with_id] = ["share add a path=/srv/x/a", "share remove a", "share add a path=/srv/x/a id=1001"];
+    let [add_link, add_outer, remove_other] = ["share add b path=/srv/link", "share add b path=/srv/x", "share remove b"];
+    let undisturbed: [&[&str]; 5] = [
+        &[add, remove, with_id],
+        &[add, add_link, remove, remove_other, add_link, add],
+        &[add_outer, add, remove, "share add c path=/srv/y", add],
+        &[add_outer, add, remove, remove_other, add_outer, add],
+        &[add, "share set a path=/srv/y", "share set a path=/srv/x/a"],
+    ];
+    let disturbed: [&[&str]; 6] = [
+        &[add, remove, add_link, remove_other, add],
+        &[add, remove, add_outer, add],
+        &[add, remove, add_link, remove_other, add, remove, with_id],
+        &[add, remove, "share add a path=/srv/x/a id=900", remove, with_id],
+        &[add_outer, add, remove, remove_other, add],
+        &[add, "share set a path=/srv/y", add_link, remove_other, "share set a path=/srv/x/a"],
+    ];
+    for commands in undisturbed {
+        assert!(keeps_id(commands, true), "{commands:?}");
     }
-    assert_eq!(id_after(&[add, remove, "share add b path=/srv/x/beside", add]), "1001");
-    // An undo, or an earlier export, names the id.
-    let with_id = "share add a path=/srv/x/a id=1001";
-    assert_eq!(id_after(&[add, remove, with_id]), "1001");
-    assert_eq!(id_after(&[add, remove, "share add b path=/srv/x/a", "share remove b", with_id]), "1003");
-    let outer = "share add b path=/srv/x";
-    assert_eq!(id_after(&[outer, add, remove, add]), "1002");
-    assert_eq!(id_after(&[outer, add, remove, "share remove b", add]), "1003");
+    for commands in disturbed {
+        assert!(!keeps_id(commands, true) && keeps_id(commands, false), "{commands:?}");
+    }
 }
 
 #[test]

@@ -4,17 +4,21 @@
 //! A rename could otherwise open files or empty recycle bins without a word.
 //!
 //! A share that comes back with its name and path gets its id again, because NFS handles have it.
-//! NFS clients then also keep their locks. But a lock binds only the clients of its own volume. If
-//! another volume has served the same files meanwhile, its clients may have changed locked files.
-//! In that case the share gets a new id, so that its former clients get ESTALE.
+//! NFS clients then also keep their locks. But a lock binds only the clients of its own volume, and
+//! any volume that has come meanwhile may have had the same files, through a link or a mount. So
+//! after such an arrival, a share whose files are still open or locked gets a new id, and its
+//! former clients get ESTALE.
 
-use super::{Draft, Kind, Record, folder_of, key};
+use std::collections::BTreeSet;
+
+use super::{Draft, Kind, Record, key};
 
 /// How many former shares the catalog remembers.
 const VACATED_MAX: usize = 2048;
 
-/// The key of a former share whose files have been served as another volume since.
-const SUPERSEDED: &str = "superseded";
+/// A key of the cluster: the number of changes that have brought a volume to a folder. A former
+/// share has the number from the time of its leaving.
+const ARRIVALS: &str = "arrivals";
 
 impl Draft {
     /// Notes the folders that shares leave in this change. `now` is in seconds since 1970.
@@ -40,7 +44,7 @@ impl Draft {
             }
             let name = std::mem::replace(&mut share.name, path);
             share.kind = Kind::Vacated;
-            self.put(share.with("name", name).with("time", now));
+            self.put(share.with("name", name).with("time", now).with(ARRIVALS, self.arrivals()));
         }
         let mut all = self.all(Kind::Vacated);
         all.sort_by_key(|folder| std::cmp::Reverse(folder.parsed::<u64>("time")));
@@ -49,41 +53,69 @@ impl Draft {
         }
     }
 
-    /// True if the share of this name comes back to a path with the id that it had there, although
-    /// its files have been in another volume since, or are now.
-    pub(super) fn would_resume_dead_locks(&self, name: &str) -> bool {
-        let Some(share) = self.get(Kind::Share, name) else { return false };
-        // A share that has had its path before this change has no predecessor.
-        let Some(predecessor) = self.predecessor(&share) else { return false };
-        let formers = [Some(predecessor), self.former_self(&share)];
-        let mut with_same_id = formers.into_iter().flatten().filter(|former| former.text(key::ID) == share.text(key::ID));
-        with_same_id.any(|former| former.text(SUPERSEDED).is_some() || volume_of(&former) != volume_of(&share))
+    /// Names the volumes in which clients have files open or locked.
+    pub fn set_busy_volumes(&mut self, volumes: BTreeSet<u64>) {
+        self.busy_volumes = volumes;
     }
 
-    /// Marks the former shares whose files a share of this change serves as another volume.
-    pub(super) fn note_superseded_shares(&mut self) {
-        let is_new = |(before, after): (Option<Record>, Option<&Record>)| {
-            let after = after.filter(|after| after.kind == Kind::Share)?;
-            let has_moved = before.is_none_or(|before| before.text(key::PATH) != after.text(key::PATH));
-            if has_moved { Some((folder_of(after)?, volume_of(after))) } else { None }
-        };
-        let newcomers: Vec<_> = self.changed().filter_map(is_new).collect();
-        if newcomers.is_empty() {
-            return;
+    fn arrivals(&self) -> u64 {
+        self.single(Kind::Cluster).parsed(ARRIVALS).unwrap_or_default()
+    }
+
+    /// False if the share has had its path before this change.
+    pub(super) fn has_new_path(&self, share: &Record) -> bool {
+        Record::find(&self.base, Kind::Share, &share.name).is_none_or(|before| before.text(key::PATH) != share.text(key::PATH))
+    }
+
+    /// The former share that has left this share's path with this share's id.
+    fn former_with_id(&self, share: &Record) -> Option<Record> {
+        let formers = [self.predecessor(share), self.former_self(share)];
+        formers.into_iter().flatten().find(|former| former.text(key::ID) == share.text(key::ID))
+    }
+
+    /// True if a share with a new path is in a volume that has had its files all the time, or that
+    /// comes back to them before any other volume has arrived.
+    fn continues_volume(&self, share: &Record) -> bool {
+        let former = self.former_with_id(share);
+        if former.as_ref().is_some_and(|former| volume_of(former) != volume_of(share)) {
+            return false;
         }
-        for former in self.all(Kind::Vacated) {
-            let Some(left) = folder_of(&former) else { continue };
-            let mut overlapping = newcomers.iter().filter(|(folder, _)| folder.starts_with(&left) || left.starts_with(folder));
-            if overlapping.any(|(_, volume)| *volume != volume_of(&former)) {
-                self.put(former.with(SUPERSEDED, true));
-            }
+        let outer_folder = share.list("inside").last();
+        let mut around = outer_folder.into_iter().flat_map(|folder| self.all_with(Kind::Share, folder));
+        if around.any(|outer| outer.parsed(key::ID) == volume_of(share) && !self.has_new_path(&outer)) {
+            return true;
+        }
+        // A share that only moves back has itself caused one arrival.
+        let own_moves = u64::from(Record::find(&self.base, Kind::Share, &share.name).is_some());
+        former.is_some_and(|former| former.parsed::<u64>(ARRIVALS).unwrap_or_default() + own_moves >= self.arrivals())
+    }
+
+    /// True if the id of the share of this name would bring back locks that may have stopped nobody.
+    pub(super) fn would_resume_dead_locks(&self, name: &str) -> bool {
+        let Some(share) = self.get(Kind::Share, name).filter(|share| self.has_new_path(share)) else { return false };
+        let former_volume = match self.former_with_id(&share) {
+            Some(former) => volume_of(&former),
+            // A share that moves to another folder has no locks there.
+            None if Record::find(&self.base, Kind::Share, name).is_some() => None,
+            // An undo or an old export can name an id that the catalog has forgotten.
+            None => share.parsed(key::ID),
+        };
+        former_volume.is_some_and(|volume| self.busy_volumes.contains(&volume)) && !self.continues_volume(&share)
+    }
+
+    /// Counts this change if it brings a volume to a folder.
+    pub(super) fn count_arrival(&mut self) {
+        let moves = |share: &Record| Record::find(&self.base, Kind::Share, &share.name).is_some();
+        let arrives = |share: &Record| self.has_new_path(share) && (moves(share) || !self.continues_volume(share));
+        if self.written(Kind::Share).any(|share| share.text(key::PATH).is_some() && arrives(share)) {
+            self.put(self.single(Kind::Cluster).with(ARRIVALS, self.arrivals() + 1));
         }
     }
 
     /// The last share that has left the path which this share gets in this change.
     pub(super) fn predecessor(&self, share: &Record) -> Option<Record> {
         let path = share.text(key::PATH)?;
-        if Record::find(&self.base, Kind::Share, &share.name).is_some_and(|before| before.text(key::PATH) == Some(path)) {
+        if !self.has_new_path(share) {
             return None;
         }
         former_share(self.vacated(path)?)

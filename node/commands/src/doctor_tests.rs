@@ -22,7 +22,7 @@ async fn a_node_that_hangs_after_its_status_gets_a_warning_for_each_missed_check
 
     let mut findings = tenure_common::status::survey::report(pb::StatusResponse::default(), &answers).health.findings;
     findings.extend(compare_shares(&cluster, &addresses, &answers).await);
-    findings.extend(ignored_files(&cluster, &addresses).await);
+    findings.extend(check_file_servers(&cluster, &addresses).await);
     let topics: Vec<&str> =
         findings.iter().filter_map(|finding| finding.found.strip_prefix("cannot check ")?.split(':').next()).collect();
     assert_eq!(topics, ["the domain", "the settings of its shares", "its configuration file"]);

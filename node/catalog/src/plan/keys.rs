@@ -85,6 +85,13 @@ pub(super) fn add_share(plan: &mut Plan, before: Option<&Record>, after: Option<
         }
         (None, None) => {}
     }
+    if let Some((former, share)) = predecessor.as_ref().zip(after)
+        && former.place() == share.place()
+        && former.text(key::NFS).is_some()
+        && former.text(key::ID) != share.text(key::ID)
+    {
+        plan.step(Effect::Loss, format!("{share} gets another id than before, so its NFS clients have to mount again"));
+    }
     if let (Some(_), Some(before), Some(after)) = (before, &predecessor, after) {
         ShareChange {
             plan,

@@ -36,16 +36,13 @@ pub(super) fn add_steps(plan: &mut Plan, draft: &Draft) {
 
 /// The steps for a share that gets a folder inside or around that of a former share.
 fn add_former_shares(plan: &mut Plan, shares: &[(PathBuf, Record)], draft: &Draft) {
-    let has_new_path = |share: &Record| {
-        Record::find(draft.base(), Kind::Share, &share.name).is_none_or(|before| before.text(key::PATH) != share.text(key::PATH))
-    };
-    let newcomers: Vec<&(PathBuf, Record)> = shares.iter().filter(|(_, share)| has_new_path(share)).collect();
+    let newcomers: Vec<&(PathBuf, Record)> = shares.iter().filter(|(_, share)| draft.has_new_path(share)).collect();
     if newcomers.is_empty() {
         return;
     }
     for (left, former) in draft.former_shares().filter_map(|former| Some((folder_of(&former)?, former))) {
         // A present share that has this folder has taken the former one's place.
-        if shares.iter().any(|(folder, share)| *folder == left || left.starts_with(folder) && !has_new_path(share)) {
+        if shares.iter().any(|(folder, share)| *folder == left || left.starts_with(folder) && !draft.has_new_path(share)) {
             continue;
         }
         for (folder, share) in newcomers.iter().filter(|(folder, _)| folder.starts_with(&left) || left.starts_with(folder)) {

@@ -41,6 +41,17 @@ enum Edit {
     Undo(u64),
 }
 
+impl Edit {
+    /// False if the change certainly gives no share a path.
+    fn may_give_path(&self) -> bool {
+        match self {
+            Edit::Asked(Change::Add(record) | Change::Set(record)) => Kind::named(&record.kind) == Ok(Kind::Share),
+            Edit::Asked(Change::Remove(_)) => false,
+            Edit::Asked(Change::Document(_) | Change::ImportFiles(_)) | Edit::Undo(_) => true,
+        }
+    }
+}
+
 /// The record from which a page has made its change. Another change may come in between.
 #[derive(Debug, Clone)]
 pub(crate) enum Premise {
@@ -294,6 +305,9 @@ impl CatalogNode {
         }
         let imports = matches!(*edit, Edit::Asked(Change::ImportFiles(true))) && !draft.files_imported();
         let mut warnings = if imports { self.import_files(&mut draft).await? } else { Vec::new() };
+        if draft.base().count(Kind::Vacated as u8) > 0 && edit.may_give_path() {
+            draft.set_busy_volumes(self.busy_volumes().await?);
+        }
         let node = Arc::clone(self);
         // An operator with a shell can always make a new administrator, so only a browser is refused.
         let in_browser = rpc::calling_person();
@@ -337,6 +351,16 @@ impl CatalogNode {
         let values = Vec::from_iter(options.reset_user().and_then(|name| plans::new_password(&draft, name)));
         let author = author.clone();
         aside(move || Drafted::complete(draft, Drafted { outcome, shares, values, ..Drafted::default() }, &author, imports)).await
+    }
+
+    /// The volumes in which clients have files open or locked.
+    async fn busy_volumes(&self) -> Result<BTreeSet<u64>, Status> {
+        let read =
+            |state: &lease::State| (state.opens().map(|open| open.file.volume.get()).collect::<BTreeSet<u64>>(), state.view());
+        let (mut volumes, table) =
+            self.coordinator.read(Consistency::Stale, read).await.map_err(|why| rpc::status::unavailable(&why))?;
+        volumes.extend(aside(move || table.nlm_locks()).await?.iter().map(|locks| locks.file.volume.get()));
+        Ok(volumes)
     }
 
     fn edit(&self, draft: &mut Draft, edit: &Edit) -> Result<(), Refusal> {
