@@ -214,6 +214,11 @@ impl Life {
 
     /// Closes these opens and delegations of a client without its request. Returns their files.
     pub(crate) async fn revoke(&self, client: &Client, goes: impl Fn(&Part) -> bool) -> Vec<lease::FileKey> {
+        self.close_state(client, goes, true).await
+    }
+
+    /// Like [`revoke`](Life::revoke). Only with `is_loss` does the client hear that it has lost state.
+    pub(crate) async fn close_state(&self, client: &Client, goes: impl Fn(&Part) -> bool, is_loss: bool) -> Vec<lease::FileKey> {
         let (mut files, mut parts) = (Vec::new(), Vec::new());
         let mut locks = Vec::new();
         let closed = {
@@ -233,7 +238,9 @@ impl Life {
                 parts.push(held.part);
                 files.push(held.file);
             }
-            states.lost.extend(parts.iter().map(|part| (part.other, Instant::now())));
+            if is_loss {
+                states.lost.extend(parts.iter().map(|part| (part.other, Instant::now())));
+            }
             keys
         };
         for key in &closed {

@@ -34,10 +34,9 @@ impl Compound {
         let client = self.client()?;
         match forgotten {
             Forgotten::OpenOrDelegation(id) => {
-                self.life.revoke(&client, |part| part.other == id.other).await;
-                // `revoke` notes the state as lost, so that the client is told. This client has
-                // given the state up itself, so the note goes.
-                client.states.lock().lost.remove(&id.other);
+                // At the news of a loss, Linux would try to recover all its opens. On the removed
+                // share that fails, and ends its other locks there.
+                self.life.close_state(&client, |part| part.other == id.other, false).await;
             }
             Forgotten::Lock(id, range) => {
                 let Ok(file) = client.states.lock().file_of(id) else { return Ok(()) };

@@ -22,7 +22,8 @@ pub const LACKS_CONSENT: &str = "this change exposes files or deletes data, and 
 #[derive(Debug, Serialize)]
 pub struct Changed {
     /// False if the catalog was as asked already.
-    changed: bool,
+    #[serde(rename = "changed")]
+    differs: bool,
     pub dry_run: bool,
     /// The version of the catalog afterwards.
     version: u64,
@@ -88,7 +89,7 @@ impl Changed {
         let step =
             |step: pb::PlanStep| Step { is_warning: is_warning(&step), effect: step.effect, text: step.text, risk: step.is_risk };
         Changed {
-            changed: differences_count > 0 || repeated,
+            differs: differences_count > 0 || repeated,
             dry_run,
             version,
             differences: differences.into_iter().map(difference).collect(),
