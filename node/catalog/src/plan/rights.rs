@@ -321,20 +321,6 @@ impl<'a> ComparedShare<'a> {
                     self.add_shift(plan, &format!("the former uid of {name}"), shift, false);
                 }
             }
-            self.add_rights_by_gids(plan, class, Person::with_ids(uid, token.gids()));
-        }
-    }
-
-    /// The steps for the rights over NFS that a former user keeps through the gids of listed groups.
-    fn add_rights_by_gids(&self, plan: &mut Plan, class: &Class, former: Person) {
-        let rights_of = |person| self.shifts(&Both { old: None, new: Some(person) });
-        let of_strangers = rights_of(Person::with_ids(UNLISTED_ID, &[]));
-        for right in rights_of(former).iter().filter(|right| right.text.contains(" over NFS") && !of_strangers.contains(right)) {
-            for name in class.described() {
-                let text =
-                    format!("{}: the former uid of {name} still {}, while its machines send its gids", self.record, right.text);
-                plan.step(Effect::Caution, text);
-            }
         }
     }
 }

@@ -219,17 +219,6 @@ fn the_id_of_a_removed_member_stays_restricted_on_an_export() {
 }
 
 #[test]
-fn the_removal_of_a_user_names_the_export_that_a_gid_still_opens() {
-    let names_export = |keys: &str| {
-        let steps = Table::after(&[OFFICE, &[keys]].concat()).plan("user remove bob");
-        steps.iter().any(|step| step.contains("share 'data': the former uid of user 'bob' still can read and write over NFS"))
-    };
-    assert!(names_export("share set data nfs=10.0.0.0/8 allow=staff"));
-    assert!(!names_export("share set data nfs=10.0.0.0/8 allow=bob"));
-    assert!(!names_export("share set data allow=staff"));
-}
-
-#[test]
 fn a_capital_m_is_no_unit() {
     let mut table = Table::after(OFFICE);
     for setting in ["recycle=1M", "snapshot_every=3M snapshot_keep=4"] {
