@@ -281,6 +281,6 @@ NFS3 = [
 # For each front end: its ways, and the modules that give a client nothing of a file.
 FRONT_ENDS = {
     "smb/src/handler": (SMB, "acknowledge close cut_listing negotiate old_handle pipe posix repeats transfer"),
-    "nfs/src/compound": (NFS, "audit delegations host_changes memory security setup versions waiter"),
+    "nfs/src/compound": (NFS, "audit delegations host_changes memory removed_share security setup versions waiter"),
     "nfs/src/v3/files": (NFS3, "decode"),
 }
