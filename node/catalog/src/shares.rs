@@ -135,7 +135,8 @@ impl Draft {
         }
     }
 
-    /// Gives new shares their ids, and checks that no two shares have an id, a name or a file in common.
+    /// Checks that the shares go together, and gives them their ids and volumes. A returning share
+    /// gets its former id, unless its locks may have been bypassed meanwhile.
     pub(super) fn check_shares(&mut self, file_shares: &[Record]) -> Result<(), Refusal> {
         let all: Vec<Record> = self.all(Kind::Share).into_iter().chain(file_shares.iter().cloned()).collect();
         let mut ids = BTreeMap::new();
@@ -163,7 +164,8 @@ impl Draft {
         let mut written: Vec<Record> = self.written(Kind::Share).cloned().collect();
         written.sort_by(|one, other| one.name.cmp(&other.name));
         let mut ids: BTreeSet<u64> = ids.into_keys().collect();
-        let mut returning = Vec::new();
+        let former_ids = if written.is_empty() { BTreeSet::new() } else { self.former_ids() };
+        let mut with_known_id = Vec::new();
         for share in written {
             if share.demands_early_answers() && share.flag(key::CONTINUOUSLY_AVAILABLE) {
                 return Err(Refusal::Invalid(format!(
@@ -173,31 +175,33 @@ impl Draft {
             self.check_permissions(&share)?;
             check_nfs(&share)?;
             if share.text(key::ID).is_some() {
-                returning.push(share.name);
+                with_known_id.push(share.name);
             } else if let Some(id) = self.former_self(&share).and_then(|former| former.parsed(key::ID))
                 && ids.insert(id)
             {
-                returning.push(share.name.clone());
+                with_known_id.push(share.name.clone());
                 self.put(share.with(key::ID, id));
             } else {
-                self.give_new_id(share, &mut ids);
+                self.give_new_id(share, &mut ids, &former_ids);
             }
         }
         self.nest_shares()?;
         // The new id of one share can move the shares inside it to another volume, so this repeats.
-        while let Some(position) = returning.iter().position(|name| self.would_resume_dead_locks(name)) {
-            let share = self.existing(Kind::Share, &returning.swap_remove(position))?;
-            self.give_new_id(share, &mut ids);
+        while let Some(position) = with_known_id.iter().position(|name| self.would_resume_bypassed_locks(name)) {
+            let share = self.existing(Kind::Share, &with_known_id.swap_remove(position))?;
+            self.give_new_id(share, &mut ids, &former_ids);
             self.nest_shares()?;
         }
         self.count_arrival();
         self.check_snapshots()
     }
 
-    /// `ids` has all that are in use.
-    fn give_new_id(&mut self, share: Record, ids: &mut BTreeSet<u64>) {
+    /// Gives the share the next id that neither a present nor a former share has, and adds that to
+    /// the present `ids`.
+    fn give_new_id(&mut self, share: Record, ids: &mut BTreeSet<u64>, former_ids: &BTreeSet<u64>) {
+        let is_free = |id: &u64| !ids.contains(id) && !former_ids.contains(id);
         let cluster = self.single(Kind::Cluster);
-        let id = (cluster.parsed("next_share").unwrap_or(FIRST_ID)..u64::MAX).find(|id| !ids.contains(id)).unwrap_or_default();
+        let id = (cluster.parsed("next_share").unwrap_or(FIRST_ID)..u64::MAX).find(is_free).unwrap_or_default();
         ids.insert(id);
         self.put(cluster.with("next_share", id + 1));
         self.put(share.with(key::ID, id));

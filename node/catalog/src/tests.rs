@@ -228,40 +228,45 @@ fn a_share_that_comes_back_with_its_name_and_path_has_its_id() {
 
 #[test]
 fn a_share_with_locks_gets_a_new_id_after_another_volume_has_come() {
-    // Clients hold locks in the volume of the first share, or in none.
+    // True if share a has the same id at the end as at first. With `has_locks`, clients hold locks
+    // in the volume of the first share that the commands add.
     let keeps_id = |commands: &[&str], has_locks: bool| {
         let mut table = Table::new();
-        table.busy_volumes.extend(has_locks.then_some(1001));
         let mut ids = Vec::new();
         for command in commands {
             table.run(command).unwrap();
+            table.busy_volumes.extend(has_locks.then_some(1001));
             ids.extend(Record::find(table.state.catalog(), Kind::Share, "a").map(|share| share.list("id").concat()));
         }
         ids.first() == ids.last()
     };
-    let [add, remove, with_id] = ["share add a path=/srv/x/a", "share remove a", "share add a path=/srv/x/a id=1001"];
-    let [add_link, add_outer, remove_other] = ["share add b path=/srv/link", "share add b path=/srv/x", "share remove b"];
-    let undisturbed: [&[&str]; 5] = [
-        &[add, remove, with_id],
-        &[add, add_link, remove, remove_other, add_link, add],
+    let [add, remove, add_with_old_id] = ["share add a path=/srv/x/a", "share remove a", "share add a path=/srv/x/a id=1001"];
+    let [add_link, add_outer, remove_b] = ["share add b path=/srv/link", "share add b path=/srv/x", "share remove b"];
+    let no_rival_possible: [&[&str]; 5] = [
+        &[add, remove, add_with_old_id],
+        &[add, add_link, remove, remove_b, add_link, add],
         &[add_outer, add, remove, "share add c path=/srv/y", add],
-        &[add_outer, add, remove, remove_other, add_outer, add],
-        &[add, "share set a path=/srv/y", "share set a path=/srv/x/a"],
+        &[add_outer, add, remove, remove_b, add_outer, add],
+        &[add, "share set a path=/srv/y"],
     ];
-    let disturbed: [&[&str]; 6] = [
-        &[add, remove, add_link, remove_other, add],
+    let rival_possible: [&[&str]; 8] = [
+        &[add, remove, add_link, remove_b, add],
         &[add, remove, add_outer, add],
-        &[add, remove, add_link, remove_other, add, remove, with_id],
-        &[add, remove, "share add a path=/srv/x/a id=900", remove, with_id],
-        &[add_outer, add, remove, remove_other, add],
-        &[add, "share set a path=/srv/y", add_link, remove_other, "share set a path=/srv/x/a"],
+        &[add, remove, add_link, remove_b, add, remove, add_with_old_id],
+        &[add, remove, "share add a path=/srv/x/a id=900", remove, add_with_old_id],
+        &[add_outer, add, remove, remove_b, add],
+        &[add, "share set a path=/srv/y", add_link, remove_b, "share set a path=/srv/x/a"],
+        &[add, "share set a path=/srv/y", add_link, remove_b, "share set a path=/srv/link"],
+        &[add_outer, add, remove, remove_b, add, remove, "share add a path=/srv/x/a id=1002"],
     ];
-    for commands in undisturbed {
+    for commands in no_rival_possible {
         assert!(keeps_id(commands, true), "{commands:?}");
     }
-    for commands in disturbed {
+    for commands in rival_possible {
         assert!(!keeps_id(commands, true) && keeps_id(commands, false), "{commands:?}");
     }
+    let after_explicit_id = ["share add a path=/srv/a id=1001", remove, "share add b path=/srv/a"];
+    assert_eq!(Table::after(&after_explicit_id).list(Kind::Share, "b", "id"), ["1002"]);
 }
 
 #[test]

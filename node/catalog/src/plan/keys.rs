@@ -85,8 +85,9 @@ pub(super) fn add_share(plan: &mut Plan, before: Option<&Record>, after: Option<
         }
         (None, None) => {}
     }
-    if let Some((former, share)) = predecessor.as_ref().zip(after)
-        && former.place() == share.place()
+    if let Some(share) = after
+        && predecessor.is_some()
+        && let Some(former) = draft.former_self(share)
         && former.text(key::NFS).is_some()
         && former.text(key::ID) != share.text(key::ID)
     {

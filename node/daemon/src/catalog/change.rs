@@ -46,8 +46,9 @@ impl Edit {
     fn may_give_path(&self) -> bool {
         match self {
             Edit::Asked(Change::Add(record) | Change::Set(record)) => Kind::named(&record.kind) == Ok(Kind::Share),
-            Edit::Asked(Change::Remove(_)) => false,
-            Edit::Asked(Change::Document(_) | Change::ImportFiles(_)) | Edit::Undo(_) => true,
+            // An imported share is served already, with its id and its locks.
+            Edit::Asked(Change::Remove(_) | Change::ImportFiles(_)) => false,
+            Edit::Asked(Change::Document(_)) | Edit::Undo(_) => true,
         }
     }
 }
@@ -359,6 +360,7 @@ impl CatalogNode {
             |state: &lease::State| (state.opens().map(|open| open.file.volume.get()).collect::<BTreeSet<u64>>(), state.view());
         let (mut volumes, table) =
             self.coordinator.read(Consistency::Stale, read).await.map_err(|why| rpc::status::unavailable(&why))?;
+        // Locks of NFS 3 can exist without an open.
         volumes.extend(aside(move || table.nlm_locks()).await?.iter().map(|locks| locks.file.volume.get()));
         Ok(volumes)
     }
