@@ -177,6 +177,9 @@ def follow(heading: str, nodes: Cluster, samba: Samba) -> None:
     """Runs the commands of one section. This program starts and stops the servers itself, in place of systemd."""
     section = PAGE.read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
     for line in "".join(re.findall(r"(?s)```sh\n(.*?)```", section)).splitlines():
+        if line == "tenure node privileges unix":
+            # These nodes run as root already, without systemd. operations/ansible_role runs the command.
+            continue
         if line.startswith("tenure "):
             ended = nodes.tenure(*line.replace("/etc/samba/smb.conf", str(samba.file)).split()[1:], on=1)
             assert ended.returncode == 0, f"{line}: {ended}"
@@ -192,7 +195,7 @@ def follow(heading: str, nodes: Cluster, samba: Samba) -> None:
             for hidden in samba.top.glob("*/.tenure"):
                 shutil.rmtree(hidden)
         else:
-            assert line.startswith(("cp /usr/share/tenure/", "systemctl daemon-reload", "systemctl restart tenure")), line
+            raise AssertionError(f"the test cannot follow: {line}")
 
 
 def keeps_private_files_without_the_key(nodes: Cluster, top: Path) -> None:

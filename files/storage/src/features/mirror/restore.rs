@@ -95,7 +95,7 @@ pub struct Restored {
 }
 
 /// A folder into which a snapshot is being restored. Until the end it has a marker file that is
-/// named like a [proof] but lacks the attribute. So the nodes take it for a copy without
+/// named like a proof but lacks the attribute. So the nodes take it for a copy without
 /// attributes, and do not serve it.
 #[derive(Debug)]
 pub struct UnfinishedCopy {
