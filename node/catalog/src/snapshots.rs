@@ -9,7 +9,7 @@ use storage::SnapshotFolder;
 use super::key::{self, Key};
 use super::{Capacity, Draft, Kind, Period, Record, Refusal, folder_of, quoted};
 
-/// The rule level from which a cluster may have a backup key, and the keys in [`FOR_SECOND_SITE`].
+/// The rule level from which a cluster may have a backup key, and the keys in `FOR_SECOND_SITE`.
 pub const SECOND_SITE_SINCE: u32 = 28;
 const FOR_SECOND_SITE: [&Key; 7] = [
     key::SNAPSHOT_KEEP_HOURLY,
