@@ -123,7 +123,7 @@ impl Snapshotting {
         Threads::new(1).run(move || volume.list_attributes(&name, &resolve)).await.map_err(|error| error.to_string())
     }
 
-    /// The name of the newest snapshot whose attributes are listed.
+    /// The name of the newest snapshot whose extended attributes a node has listed for the mirror.
     #[boxed]
     pub async fn newest_listed(&self) -> Result<Option<String>, String> {
         self.on_volume(Volume::newest_listed_snapshot).await

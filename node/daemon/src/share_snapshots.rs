@@ -308,7 +308,8 @@ impl Maker<'_> {
     async fn prune(&self, keep: Option<Keep>) -> Result<(), String> {
         let Some(keep) = keep else { return Ok(()) };
         let (before, mut cause) = (self.names().await?, None);
-        // The mirror passes each removal on, and this is the only snapshot that it surely can restore.
+        // The mirror deletes each snapshot that is deleted here. So the newest one with a list of
+        // its ACLs stays, or the second site might have none that it can restore.
         let listed = if self.share.flag(key::MIRRORED) { self.served.newest_listed().await? } else { None };
         let may_go = |name: &&str| listed.as_deref() != Some(*name);
         for old in outdated(&before, self.id, keep).into_iter().filter(may_go) {

@@ -86,7 +86,7 @@ pub(crate) fn own_uid() -> Result<u32, Failure> {
     }
 }
 
-/// The privileges whose drop-ins this machine has.
+/// The privileges that this machine's service has, going by its systemd drop-in files.
 pub(crate) fn installed_privileges() -> Vec<String> {
     let installed = OF_PRIVILEGES.iter().filter(|drop_in| Path::new(DROP_INS).join(drop_in.file).exists());
     installed.map(|drop_in| drop_in.item.to_owned()).collect()

@@ -63,7 +63,8 @@ impl CatalogNode {
     pub(super) fn list_for_mirror_aside(&self, listing: Listing) {
         let Some(node) = self.itself.upgrade() else { return };
         let Ok(alone) = self.listing_lock(listing.share).try_lock_owned() else {
-            // That listing may hang, and the second site then falls behind.
+            // The listing of an earlier snapshot still runs, and may hang. The second site can
+            // restore nothing newer until it ends, so the operator gets a warning.
             let problem = "the node still lists the ACLs of an earlier snapshot, so a mirror cannot restore the newest one";
             tokio::spawn(async move { node.note_problem(listing.share, "mirror_problem", Some(problem)).await });
             return;

@@ -45,7 +45,7 @@ impl Volume {
         Ok(unreadable)
     }
 
-    /// The name of the newest snapshot that has its list.
+    /// The name of the newest snapshot whose extended attributes a node has listed for the mirror.
     pub fn newest_listed_snapshot(&self) -> Result<Option<String>> {
         let Some(lists) = open_if_there(self.hidden(), LISTS)? else { return Ok(None) };
         let names = texts_of(sys::list(&lists)?)?;
