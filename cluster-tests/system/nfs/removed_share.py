@@ -54,6 +54,8 @@ def check_a_lock_outlasts_the_removal() -> None:
                 lose_the_node(fault)
             else:
                 outlast_a_lease()
+            # A share with other files is no rival.
+            cluster.export(f"unrelated{fault}")
             add_again()
             for name, descriptor in descriptors.items():
                 equal((fault, name, rival_locks(name)), (fault, name, LOCK_NOT_GRANTED))
@@ -92,9 +94,10 @@ def check_a_lock_outlasts_the_removal() -> None:
             with cluster.fault("kill", node):
                 pass
         (link := cluster.root / "link").symlink_to(host)
-        cluster.do("share", "add", "second", "--path", link)
+        has(cluster.do("share", "add", "second", "--path", link), "former share 'data'")
         cluster.do("share", "remove", "second")
         has(cluster.do("apply", export, "--yes"), "have to mount again")
+        cluster.do("apply", export)
         cluster.settle()
         equal([rival_locks(f"last-{name}") for name in held], [OK, OK])
         equal([linux.error(guest_calls.write, descriptor, b"late") for descriptor in holders_of_lock], ["ESTALE", "ESTALE"])

@@ -154,9 +154,13 @@ impl Draft {
             record.set_list(key::RECYCLE_EXCEPT, Vec::new());
         }
         if let Some(id) = id.filter(|id| record.parsed("id") != Some(*id)) {
-            return Err(Refusal::Conflict(format!(
-                "{record} has the id {id}, by which the cluster knows its open files; an id cannot change"
-            )));
+            // The share's former id is accepted and ignored, so that an old export can be applied twice.
+            if self.former_self(&record).is_none_or(|former| former.list(key::ID) != record.list(key::ID)) {
+                return Err(Refusal::Conflict(format!(
+                    "{record} has the id {id}, by which the cluster knows its open files; an id cannot change"
+                )));
+            }
+            record = record.with(key::ID, id);
         }
         self.put(record);
         Ok(members)

@@ -192,7 +192,6 @@ impl Draft {
             self.give_new_id(share, &mut ids, &former_ids);
             self.nest_shares()?;
         }
-        self.count_arrival();
         self.check_snapshots()
     }
 

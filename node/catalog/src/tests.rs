@@ -15,7 +15,7 @@ use rpc::proto::v1 as pb;
 
 use super::history::Author;
 use super::plan::Plan;
-use super::{Accounts, Draft, Kind, Record, Refusal, Type, changed_values, differences, document, key, share_spec};
+use super::{Accounts, Draft, Kind, Record, Refusal, Type, changed_values, differences, document, key, overlap, share_spec};
 
 /// The SID of the only user of the domain, whose name is `stranger`.
 const STRANGER: &str = "S-1-5-21-1-2-3-1104";
@@ -56,6 +56,10 @@ impl Table {
             .and_then(|()| draft.check_shared_ids())
             .and_then(|()| draft.check_restrictions(|name| Ok(name == ON_HOST)))
             .map_err(|refusal| refusal.to_string())?;
+        // In these tests, a new folder with the name `link` overlaps with every former one.
+        let mut disjoint = draft.folders_to_compare();
+        disjoint.retain(|pair| !pair.new.ends_with("link") && overlap(vec![(&*pair.former, ()), (&*pair.new, ())]).is_none());
+        draft.note_rivals(&disjoint);
         let count = differences(&draft).1;
         self.last_plan = Plan::of(&draft);
         self.last_consent = self.last_plan.consent(&draft, &changed_values(&draft));
@@ -227,7 +231,7 @@ fn a_share_that_comes_back_with_its_name_and_path_has_its_id() {
 }
 
 #[test]
-fn a_share_with_locks_gets_a_new_id_after_another_volume_has_come() {
+fn a_share_with_locks_gets_a_new_id_after_another_volume_may_have_served_its_files() {
     // True if share a has the same id at the end as at first. With `has_locks`, clients hold locks
     // in the volume of the first share that the commands add.
     let keeps_id = |commands: &[&str], has_locks: bool| {
@@ -242,15 +246,20 @@ fn a_share_with_locks_gets_a_new_id_after_another_volume_has_come() {
     };
     let [add, remove, add_with_old_id] = ["share add a path=/srv/x/a", "share remove a", "share add a path=/srv/x/a id=1001"];
     let [add_link, add_outer, remove_b] = ["share add b path=/srv/link", "share add b path=/srv/x", "share remove b"];
-    let no_rival_possible: [&[&str]; 5] = [
+    let no_rival_possible: [&[&str]; 8] = [
         &[add, remove, add_with_old_id],
-        &[add, add_link, remove, remove_b, add_link, add],
+        &[add, remove, "share add c path=/srv/y", "share set c path=/srv/z", add],
+        &[add, "share set a path=/srv/y", "share add c path=/srv/z", "share set a path=/srv/x/a"],
+        &[add_outer, add, remove, remove_b, "share add c path=/srv/y", add_outer, add],
+        &[add_outer, add, remove, "share add c path=/srv/link", remove_b, add_outer, add],
         &[add_outer, add, remove, "share add c path=/srv/y", add],
         &[add_outer, add, remove, remove_b, add_outer, add],
         &[add, "share set a path=/srv/y"],
     ];
-    let rival_possible: [&[&str]; 8] = [
+    let rival_possible: [&[&str]; 9] = [
         &[add, remove, add_link, remove_b, add],
+        // The link may lead to another folder than before.
+        &[add, add_link, remove, remove_b, add_link, remove_b, add],
         &[add, remove, add_outer, add],
         &[add, remove, add_link, remove_b, add, remove, add_with_old_id],
         &[add, remove, "share add a path=/srv/x/a id=900", remove, add_with_old_id],
@@ -265,6 +274,14 @@ fn a_share_with_locks_gets_a_new_id_after_another_volume_has_come() {
     for commands in rival_possible {
         assert!(!keeps_id(commands, true) && keeps_id(commands, false), "{commands:?}");
     }
+    let mut table = Table::after(&[add]);
+    let export = table.export(true);
+    table.busy_volumes.insert(1001);
+    for command in [remove, add_link, remove_b] {
+        table.run(command).unwrap();
+    }
+    assert_eq!([table.apply(&export), table.apply(&export)], [Ok(1), Ok(0)]);
+    assert_eq!(table.list(Kind::Share, "a", "id"), ["1003"]);
     let after_explicit_id = ["share add a path=/srv/a id=1001", remove, "share add b path=/srv/a"];
     assert_eq!(Table::after(&after_explicit_id).list(Kind::Share, "b", "id"), ["1002"]);
 }

@@ -1,0 +1,141 @@
+//! Decides whether a share that comes back with its name and path gets its id again.
+//!
+//! NFS handles have that id, so with it clients go on, and keep their locks. But a lock stops only
+//! clients of the same volume, which is an outermost share with the shares inside it. Another
+//! volume that has served the same files meanwhile (a "rival") has not seen those locks. After a
+//! rival, a returning share gets a new id if its former volume has opens or locks. Its clients then
+//! get ESTALE.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use super::vacated::UNRIVALLED;
+use super::{Draft, Kind, Record, folder_of, key, quoted};
+
+/// The folders of a former volume and of a new one. Links and mounts can make them overlap, so only
+/// the storage can tell that they do not.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FolderPair {
+    pub former: PathBuf,
+    pub new: PathBuf,
+}
+
+impl Draft {
+    /// Tells the draft in which volumes clients have files open or locked. Call it before `check`.
+    pub fn set_busy_volumes(&mut self, volumes: BTreeSet<u64>) {
+        self.busy_volumes = volumes;
+    }
+
+    fn is_busy(&self, former: &Record) -> bool {
+        volume_of(former).is_some_and(|volume| self.busy_volumes.contains(&volume))
+    }
+
+    /// The pairs to check for an overlap, after `check` and before `note_rivals`.
+    pub fn folders_to_compare(&self) -> BTreeSet<FolderPair> {
+        let with_locks = self.formers_at_risk().into_iter().filter(|(former, _)| self.is_busy(former));
+        with_locks.flat_map(|(_, pairs)| pairs).collect()
+    }
+
+    /// Notes which former shares get a rival with this change. Each pair of folders that is not
+    /// known to be `disjoint` counts as overlapping. Returns warnings.
+    pub fn note_rivals(&mut self, disjoint: &BTreeSet<FolderPair>) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (mut former, _) in self.formers_at_risk().into_iter().filter(|(_, pairs)| !pairs.is_subset(disjoint)) {
+            if self.is_busy(&former) && former.text(key::NFS).is_some() {
+                let name = quoted(former.text("name").unwrap_or_default());
+                warnings.push(format!(
+                    "this change may serve files that clients of the former share {name} have open or locked. \
+                     If that share comes back, its NFS clients have to mount again"
+                ));
+            }
+            former.set_list(UNRIVALLED, Vec::new());
+            self.put(former);
+        }
+        warnings
+    }
+
+    /// Each former share that has had no rival, and its folder paired with that of each other volume
+    /// which this change adds or moves.
+    fn formers_at_risk(&self) -> Vec<(Record, BTreeSet<FolderPair>)> {
+        let arriving = self.written(Kind::Share).filter(|share| share.text("inside").is_none() && self.has_new_path(share));
+        let arriving: Vec<(u64, PathBuf)> = arriving.filter_map(volume_and_folder).collect();
+        if arriving.is_empty() {
+            return Vec::new();
+        }
+        // The nodes refuse a volume that overlaps with one which is served.
+        let served: BTreeSet<(u64, PathBuf)> = self.all(Kind::Share).iter().filter_map(volume_and_folder).collect();
+        let with_pairs = |former: Record| {
+            let (volume, folder) = volume_and_folder(&former).filter(|place| !served.contains(place))?;
+            let others = arriving.iter().filter(|(other, _)| *other != volume);
+            let pairs = others.map(|(_, new)| FolderPair { former: folder.clone(), new: new.clone() }).collect();
+            Some((former, pairs))
+        };
+        self.all(Kind::Vacated).into_iter().filter(|former| former.text(UNRIVALLED).is_some()).filter_map(with_pairs).collect()
+    }
+
+    /// The remembered share that had both the path and the id of this one.
+    fn former_with_id(&self, share: &Record) -> Option<Record> {
+        let formers = [self.predecessor(share), self.former_self(share)];
+        formers.into_iter().flatten().find(|former| former.text(key::ID) == share.text(key::ID))
+    }
+
+    /// True if no other volume can have served the files of this added or moved share. Either the
+    /// share around it has stayed in place, or it has had no rival since it left this path.
+    fn kept_files_to_itself(&self, share: &Record) -> bool {
+        let former = self.former_with_id(share);
+        if former.as_ref().is_some_and(|former| volume_of(former) != volume_of(share)) {
+            return false;
+        }
+        let outer_folder = share.list("inside").last();
+        let mut around = outer_folder.into_iter().flat_map(|folder| self.all_with(Kind::Share, folder));
+        if around.any(|outer| outer.parsed(key::ID) == volume_of(share) && !self.has_new_path(&outer)) {
+            return true;
+        }
+        former.is_some_and(|former| former.text(UNRIVALLED).is_some())
+    }
+
+    /// True if the share of this name must not keep its id: its former clients would go on under
+    /// locks that rivals in another volume may have bypassed.
+    pub(super) fn would_resume_bypassed_locks(&self, name: &str) -> bool {
+        if self.busy_volumes.is_empty() {
+            return false;
+        }
+        let Some(share) = self.get(Kind::Share, name).filter(|share| self.has_new_path(share)) else { return false };
+        if let Some(former) = self.former_with_id(&share) {
+            return self.is_busy(&former) && !self.kept_files_to_itself(&share);
+        }
+        let id = share.text(key::ID).unwrap_or_default();
+        if let Some(before) = Record::find(&self.base, Kind::Share, name) {
+            // The new path may be a link to a folder that the share has left in an earlier change.
+            let has_left_earlier =
+                |former: &Record| former.text(key::ID) == Some(id) && former.text(key::PATH) != before.text(key::PATH);
+            return self.all_with(Kind::Vacated, id).iter().any(|former| has_left_earlier(former) && self.is_busy(former));
+        }
+        // An undo or an old export can name an id whose former volume the catalog has forgotten.
+        // That can be any volume which has no share any more.
+        let Ok(id) = id.parse::<u64>() else { return false };
+        let was_issued = Record::single(&self.base, Kind::Cluster).parsed::<u64>("next_share").is_some_and(|next| id < next);
+        let has_orphan = || {
+            let served: BTreeSet<u64> = Record::all(&self.base, Kind::Share).filter_map(|share| volume_of(&share)).collect();
+            !self.busy_volumes.is_subset(&served)
+        };
+        self.busy_volumes.contains(&id) || was_issued && has_orphan() && !self.kept_files_to_itself(&share)
+    }
+
+    /// The ids that clients may still have in their handles, and that no new share may get.
+    pub(super) fn former_ids(&self) -> BTreeSet<u64> {
+        let formers = self.all(Kind::Vacated);
+        formers.iter().filter_map(|former| former.parsed(key::ID)).chain(self.busy_volumes.iter().copied()).collect()
+    }
+}
+
+/// The id of the outermost share around this one, or else its own.
+fn volume_of(share: &Record) -> Option<u64> {
+    share.parsed("inside").or_else(|| share.parsed(key::ID))
+}
+
+/// The share's volume, and the folder of that volume.
+fn volume_and_folder(share: &Record) -> Option<(u64, PathBuf)> {
+    let outer_folder = share.list("inside").last().map(PathBuf::from);
+    Some((volume_of(share)?, outer_folder.or_else(|| folder_of(share))?))
+}
