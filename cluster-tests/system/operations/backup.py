@@ -107,7 +107,23 @@ def check_a_drill_takes_no_address() -> None:
         until("the drill's node answers", lambda: cluster.tenure("share", "set", "data", f"path={cluster.root}/drill", on=2).returncode == 0)
         assert_private(cluster, 2)
         equal([len(cluster.json("address", "list", on=node)["addresses"]) for node in (1, 2)], [1, 0])
+        equal([cluster.json("share", "show", "data", on=node)["catalog_backup"] for node in (1, 2)], [True, False])
         assert_private(cluster, 1)
+
+
+def check_a_backup_that_is_damaged_behind_its_header_is_rewritten() -> None:
+    with Cluster() as cluster:
+        cluster.form()
+        top = cluster.add_share("data", "catalog_backup=true")
+        backup, key = top / ".tenure/catalog", cluster.own / "key"
+        cluster.do("backup", "key", key)
+        until_doctor_says(cluster, "has all changes")
+        cluster.stop(1)
+        damaged = backup.read_bytes()[:-1]
+        backup.write_bytes(damaged)
+        cluster.start(1)
+        until_rewritten(backup, damaged)
+        has(cluster.do("snapshot", "verify", top, "--key", key), "is intact")
 
 
 def check_no_copy_without_attributes_opens_a_file() -> None:
@@ -157,6 +173,10 @@ def check_no_copy_without_attributes_opens_a_file() -> None:
         shutil.rmtree(top)
         top.mkdir()
         refused("lacks .tenure")
+
+        # A copy that was cut short before the signs of its lost attributes.
+        run(*PLAIN_RSYNC, "--exclude=generation*", f"{bare}/", top)
+        refused("or a part of it")
 
         run(*RSYNC, f"{whole}/", top)
         cluster.settle(1)

@@ -78,6 +78,20 @@ def check_snapshots_and_quotas() -> None:
 
         until("the second has replaced the first", lambda: len(scheduled()) == 1 and len(seen) > 1)
 
+    def the_newest_one_with_a_list_for_the_mirror_stays() -> None:
+        share("mirrored", "mirrored=true")
+        top, number = points[0] / "mirrored", cluster.json("share", "show", "mirrored")["id"]
+        listed, unlisted = (top / f".snap/scheduled-2020010{day}T000000Z-{number}" for day in (1, 2))
+        listed.mkdir()
+        unlisted.mkdir()
+        # A list's name begins with its snapshot's time, so this one remains the newest.
+        (lists := top / ".tenure/attribute-lists").mkdir(exist_ok=True)
+        (lists / f"9999999999.{listed.name}.csv.gz").touch()
+        cluster.do("share", "set", "mirrored", "snapshot_every=10s", "snapshot_keep=1")
+        until("the other one is gone", lambda: unlisted.name not in os.listdir(top / ".snap"))
+        cluster.do("share", "remove", "mirrored")
+        assert listed.name in os.listdir(top / ".snap")
+
     def the_size_is_the_quota() -> None:
         client = share("limited")
         os.setxattr(points[0] / "limited", "ceph.quota.max_bytes", b"%d" % (64 << 20))
@@ -154,4 +168,5 @@ def check_snapshots_and_quotas() -> None:
         points = cluster.points
         of_folders = (partial(of_a_folder, "below", "below/sub"), partial(of_a_folder, "above", "."))
         of_quotas = (the_size_is_the_quota, the_size_holds_for_each_user, a_client_sees_the_quota_of_the_folder)
-        each(they_need_no_setting, *of_folders, a_schedule_keeps_its_number, a_subvolume_takes_them_at_its_top, *of_quotas)
+        of_schedules = (a_schedule_keeps_its_number, the_newest_one_with_a_list_for_the_mirror_stays)
+        each(they_need_no_setting, *of_folders, *of_schedules, a_subvolume_takes_them_at_its_top, *of_quotas)
