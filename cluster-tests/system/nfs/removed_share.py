@@ -10,6 +10,8 @@ from harness.guest import booted
 from harness.host import equal, has, until
 from harness.kinds import LEASE_SECONDS, exporting
 from harness.machines import NODES, V4, holders
+from harness.raw import outcome
+from harness.raw_smb import Smb
 
 from nfs.linux import LOCK_NOT_GRANTED
 
@@ -94,7 +96,8 @@ def check_a_lock_outlasts_the_removal() -> None:
             with cluster.fault("kill", node):
                 pass
         (link := cluster.root / "link").symlink_to(host)
-        has(cluster.do("share", "add", "second", "--path", link), "former share 'data'")
+        cluster.do("share", "add", "second", "--path", link)
+        cluster.settle()
         cluster.do("share", "remove", "second")
         has(cluster.do("apply", export, "--yes"), "have to mount again")
         cluster.do("apply", export)
@@ -102,3 +105,18 @@ def check_a_lock_outlasts_the_removal() -> None:
         equal([rival_locks(f"last-{name}") for name in held], [OK, OK])
         equal([linux.error(guest_calls.write, descriptor, b"late") for descriptor in holders_of_lock], ["ESTALE", "ESTALE"])
         equal(linux.run(f"cat {linux.mount(f'{V4}:/data', 'vers=4.2,nosharecache')}/nfs3"), "after kill")
+
+        # A share that was there before becomes a rival if the host gives its path another folder.
+        link.unlink()
+        (elsewhere := cluster.root / "elsewhere").mkdir()
+        link.symlink_to(elsewhere)
+        cluster.do("share", "add", "second", "--path", link)
+        holder = linux.call(os.open, linux.mount(f"{V4}:/data", "vers=3,nosharecache") / "nfs3", os.O_RDWR)
+        linux.call(guest_calls.lock, holder)
+        cluster.do("share", "remove", "data")
+        link.unlink()
+        link.symlink_to(host)
+        until("the other share has the files", lambda: outcome(lambda: Smb("alice", "second").get("nfs3")) == "OK")
+        cluster.do("share", "remove", "second")
+        add_again()
+        equal(linux.error(guest_calls.write, holder, b"late"), "ESTALE")

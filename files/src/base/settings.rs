@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use lease::VolumeId;
 use parking_lot::RwLock;
 use policy::ShareSpec;
+use storage::Reach;
 
 use crate::base::terms::Name;
 
@@ -26,6 +27,10 @@ pub trait ShareSource: Debug + Send + Sync {
 
     /// Says why the node must not serve the folder that the path of a share in the catalog leads to now. It blocks.
     fn check_folder(&self, share: &ShareSpec) -> Result<(), String>;
+
+    /// Tells the cluster which folders a volume is about to serve, since a removed share may still
+    /// have locks there. After an error the node must not serve them.
+    fn announce(&self, volume: VolumeId, reach: Arc<Reach>) -> BoxFuture<'_, Result<(), String>>;
 
     /// A name for the node's cluster that a restore changes, and that can be part of a file name.
     /// Without one, the node does not look for other clusters on its storage.

@@ -275,6 +275,16 @@ impl Supervisor<'_> {
         self.on_file_system(move || overlaps::refusal(id, &reach, &others)).await
     }
 
+    /// Tells the cluster which folders the share reaches, before clients use them.
+    async fn announce_reach(&self) -> storage::Result<()> {
+        let Some(source) = self.shares.settings.source.get() else { return Ok(()) };
+        let reach = Arc::new(self.on_path(Reach::of).await?);
+        source.announce(self.slot.config().volume, reach).await.map_err(|why| {
+            tracing::warn!(share = self.slot.config().name, why, "cannot compare the folder with those of removed shares");
+            storage::Error::Busy
+        })
+    }
+
     fn id_conflict(&self, serves: bool, members: &[Member]) -> Option<String> {
         overlaps::conflict(&self.slot.config().name, self.slot.config().share.get(), serves, members)
     }
@@ -352,6 +362,7 @@ impl Supervisor<'_> {
             return Err(storage::Error::NotFound);
         }
         self.check_write_cache(folder).await?;
+        self.announce_reach().await?;
         Ok(Arc::new(Share::new(Arc::clone(&self.slot.registration), volume, journal, Some(Arc::clone(&self.shares.signals)))))
     }
 
@@ -390,8 +401,11 @@ impl Supervisor<'_> {
             Some(reach) if scope == CheckScope::Full => self.on_file_system(move || reach.is_current()).await == Ok(true),
             reach => reach.is_some(),
         };
-        if !is_compared && let Some(refusal) = self.overlap().await.map_err(|error| unusable(share, error))? {
-            return Err(vec![refusal]);
+        if !is_compared {
+            if let Some(refusal) = self.overlap().await.map_err(|error| unusable(share, error))? {
+                return Err(vec![refusal]);
+            }
+            self.announce_reach().await.map_err(|error| unusable(share, error))?;
         }
         let members = self.shares.members().unwrap_or_default();
         if let Some(conflict) = self.id_conflict(true, &members) {

@@ -58,7 +58,7 @@ pub use nesting::{OF_VOLUME, folder_of};
 pub use purpose::Purpose;
 pub use record::Record;
 pub use retention::{AUDIT_KEEP_SINCE, snapshots_to_keep, tiers_to_keep};
-pub use returning::FolderPair;
+pub use returning::Unrivalled;
 pub use roles::{HELP_DESK_SINCE, staff_of};
 pub use snapshots::{
     SECOND_SITE_SINCE, Schedule, TIERS, TierCounts, is_for_second_site, meets, snapshot_folder, snapshots_at_most,

@@ -10,67 +10,56 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::vacated::UNRIVALLED;
-use super::{Draft, Kind, Record, folder_of, key, quoted};
+use super::{Draft, Kind, Record, folder_of, key};
 
-/// The folders of a former volume and of a new one. Links and mounts can make them overlap, so only
-/// the storage can tell that they do not.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct FolderPair {
-    pub former: PathBuf,
-    pub new: PathBuf,
+/// A former share whose files no other volume has served since it left.
+#[derive(Debug, Clone)]
+pub struct Unrivalled {
+    record: Record,
+    /// The folder of its former volume.
+    pub folder: PathBuf,
 }
 
 impl Draft {
-    /// Tells the draft in which volumes clients have files open or locked. Call it before `check`.
+    /// Tells the draft in which volumes clients have files open or locked. Call it before any edit.
     pub fn set_busy_volumes(&mut self, volumes: BTreeSet<u64>) {
         self.busy_volumes = volumes;
+        // The nodes need not go on comparing their folders with that of a share without locks.
+        for former in self.unrivalled() {
+            if !self.is_busy(&former.record) {
+                self.note_rival(former);
+            }
+        }
     }
 
     fn is_busy(&self, former: &Record) -> bool {
         volume_of(former).is_some_and(|volume| self.busy_volumes.contains(&volume))
     }
 
-    /// The pairs to check for an overlap, after `check` and before `note_rivals`.
-    pub fn folders_to_compare(&self) -> BTreeSet<FolderPair> {
-        let with_locks = self.formers_at_risk().into_iter().filter(|(former, _)| self.is_busy(former));
-        with_locks.flat_map(|(_, pairs)| pairs).collect()
+    /// The former shares whose rival this volume becomes if it reaches their files.
+    pub fn at_risk_from(&self, volume: u64) -> Vec<Unrivalled> {
+        self.unrivalled().into_iter().filter(|former| volume_of(&former.record) != Some(volume)).collect()
     }
 
-    /// Notes which former shares get a rival with this change. Each pair of folders that is not
-    /// known to be `disjoint` counts as overlapping. Returns warnings.
-    pub fn note_rivals(&mut self, disjoint: &BTreeSet<FolderPair>) -> Vec<String> {
-        let mut warnings = Vec::new();
-        for (mut former, _) in self.formers_at_risk().into_iter().filter(|(_, pairs)| !pairs.is_subset(disjoint)) {
-            if self.is_busy(&former) && former.text(key::NFS).is_some() {
-                let name = quoted(former.text("name").unwrap_or_default());
-                warnings.push(format!(
-                    "this change may serve files that clients of the former share {name} have open or locked. \
-                     If that share comes back, its NFS clients have to mount again"
-                ));
-            }
-            former.set_list(UNRIVALLED, Vec::new());
-            self.put(former);
-        }
-        warnings
+    /// Notes that another volume may serve the files of this former share.
+    pub fn note_rival(&mut self, Unrivalled { mut record, .. }: Unrivalled) {
+        record.set_list(UNRIVALLED, Vec::new());
+        self.put(record);
     }
 
-    /// Each former share that has had no rival, and its folder paired with that of each other volume
-    /// which this change adds or moves.
-    fn formers_at_risk(&self) -> Vec<(Record, BTreeSet<FolderPair>)> {
-        let arriving = self.written(Kind::Share).filter(|share| share.text("inside").is_none() && self.has_new_path(share));
-        let arriving: Vec<(u64, PathBuf)> = arriving.filter_map(volume_and_folder).collect();
-        if arriving.is_empty() {
+    /// Leaves out a share whose volume still has its folder: the nodes serve no rival beside that.
+    fn unrivalled(&self) -> Vec<Unrivalled> {
+        let mut formers = self.all_with(Kind::Vacated, UNRIVALLED);
+        formers.retain(|former| former.text(UNRIVALLED).is_some());
+        if formers.is_empty() {
             return Vec::new();
         }
-        // The nodes refuse a volume that overlaps with one which is served.
         let served: BTreeSet<(u64, PathBuf)> = self.all(Kind::Share).iter().filter_map(volume_and_folder).collect();
-        let with_pairs = |former: Record| {
-            let (volume, folder) = volume_and_folder(&former).filter(|place| !served.contains(place))?;
-            let others = arriving.iter().filter(|(other, _)| *other != volume);
-            let pairs = others.map(|(_, new)| FolderPair { former: folder.clone(), new: new.clone() }).collect();
-            Some((former, pairs))
+        let if_away = |record: Record| {
+            let (_, folder) = volume_and_folder(&record).filter(|place| !served.contains(place))?;
+            Some(Unrivalled { record, folder })
         };
-        self.all(Kind::Vacated).into_iter().filter(|former| former.text(UNRIVALLED).is_some()).filter_map(with_pairs).collect()
+        formers.into_iter().filter_map(if_away).collect()
     }
 
     /// The remembered share that had both the path and the id of this one.

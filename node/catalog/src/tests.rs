@@ -15,7 +15,9 @@ use rpc::proto::v1 as pb;
 
 use super::history::Author;
 use super::plan::Plan;
-use super::{Accounts, Draft, Kind, Record, Refusal, Type, changed_values, differences, document, key, overlap, share_spec};
+use super::{
+    Accounts, Draft, Kind, Record, Refusal, Type, changed_values, differences, document, folder_of, key, overlap, share_spec,
+};
 
 /// The SID of the only user of the domain, whose name is `stranger`.
 const STRANGER: &str = "S-1-5-21-1-2-3-1104";
@@ -56,10 +58,7 @@ impl Table {
             .and_then(|()| draft.check_shared_ids())
             .and_then(|()| draft.check_restrictions(|name| Ok(name == ON_HOST)))
             .map_err(|refusal| refusal.to_string())?;
-        // In these tests, a new folder with the name `link` overlaps with every former one.
-        let mut disjoint = draft.folders_to_compare();
-        disjoint.retain(|pair| !pair.new.ends_with("link") && overlap(vec![(&*pair.former, ()), (&*pair.new, ())]).is_none());
-        draft.note_rivals(&disjoint);
+        note_rivals(&mut draft);
         let count = differences(&draft).1;
         self.last_plan = Plan::of(&draft);
         self.last_consent = self.last_plan.consent(&draft, &changed_values(&draft));
@@ -103,6 +102,19 @@ impl Table {
 
     fn list(&self, kind: Kind, name: &str, key: &str) -> Vec<String> {
         Record::find(self.state.catalog(), kind, name).unwrap().list(key).to_vec()
+    }
+}
+
+/// Does what the nodes do before they serve a volume. A folder with the name `link` overlaps with
+/// every other.
+fn note_rivals(draft: &mut Draft) {
+    for share in draft.all(Kind::Share).iter().filter(|share| share.text("inside").is_none()) {
+        let (Some(volume), Some(folder)) = (share.parsed(key::ID), folder_of(share)) else { continue };
+        for former in draft.at_risk_from(volume) {
+            if folder.ends_with("link") || overlap(vec![(&*former.folder, ()), (&*folder, ())]).is_some() {
+                draft.note_rival(former);
+            }
+        }
     }
 }
 
@@ -251,15 +263,14 @@ fn a_share_with_locks_gets_a_new_id_after_another_volume_may_have_served_its_fil
         &[add, remove, "share add c path=/srv/y", "share set c path=/srv/z", add],
         &[add, "share set a path=/srv/y", "share add c path=/srv/z", "share set a path=/srv/x/a"],
         &[add_outer, add, remove, remove_b, "share add c path=/srv/y", add_outer, add],
-        &[add_outer, add, remove, "share add c path=/srv/link", remove_b, add_outer, add],
+        &[add_outer, add, remove, "share add c path=/srv/link", "share remove c", remove_b, add_outer, add],
         &[add_outer, add, remove, "share add c path=/srv/y", add],
         &[add_outer, add, remove, remove_b, add_outer, add],
         &[add, "share set a path=/srv/y"],
     ];
     let rival_possible: [&[&str]; 9] = [
         &[add, remove, add_link, remove_b, add],
-        // The link may lead to another folder than before.
-        &[add, add_link, remove, remove_b, add_link, remove_b, add],
+        &[add, add_link, remove, remove_b, add],
         &[add, remove, add_outer, add],
         &[add, remove, add_link, remove_b, add, remove, add_with_old_id],
         &[add, remove, "share add a path=/srv/x/a id=900", remove, add_with_old_id],

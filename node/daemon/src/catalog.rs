@@ -13,6 +13,7 @@ mod members;
 mod new_share;
 mod plans;
 mod rates;
+mod rivals;
 pub(super) mod service;
 mod storage_slips;
 pub(super) mod traffic_history;

@@ -20,7 +20,6 @@ use tonic::Status;
 
 use super::barred_users::may_bar_users;
 use super::domain::host_ids;
-use super::files::disjoint_folders;
 use super::plans::{self, Drafted};
 use super::{CatalogNode, aside};
 
@@ -307,7 +306,7 @@ impl CatalogNode {
         }
         let imports = matches!(*edit, Edit::Asked(Change::ImportFiles(true))) && !draft.files_imported();
         let mut warnings = if imports { self.import_files(&mut draft).await? } else { Vec::new() };
-        if edit.may_give_path() {
+        if draft.base().count(Kind::Vacated as u8) > 0 && edit.may_give_path() {
             draft.set_busy_volumes(self.busy_volumes().await?);
         }
         let node = Arc::clone(self);
@@ -348,20 +347,11 @@ impl CatalogNode {
         if !imports && !options.plans_only && !checked.is_empty() {
             warnings.extend(self.check_with_members(checked, &draft).await?);
         }
-        if imports {
-            // This follows `edit`, so that each imported share keeps the id under which it is served.
-            draft.set_busy_volumes(self.busy_volumes().await?);
-        }
-        let disjoint = disjoint_folders(draft.folders_to_compare()).await;
         self.note_slips_of_storage(&mut draft, options.new_folder.as_deref()).await;
+        let outcome = pb::ChangeCatalogResponse { differences, differences_count, warnings, ..Default::default() };
         let values = Vec::from_iter(options.reset_user().and_then(|name| plans::new_password(&draft, name)));
         let author = author.clone();
-        aside(move || {
-            warnings.extend(draft.note_rivals(&disjoint));
-            let outcome = pb::ChangeCatalogResponse { differences, differences_count, warnings, ..Default::default() };
-            Drafted::complete(draft, Drafted { outcome, shares, values, ..Drafted::default() }, &author, imports)
-        })
-        .await
+        aside(move || Drafted::complete(draft, Drafted { outcome, shares, values, ..Drafted::default() }, &author, imports)).await
     }
 
     /// The volumes in which clients have files open or locked.

@@ -1,6 +1,6 @@
 //! The node's own configuration beside the catalog: the folders that it allows, the records in its files, and their import.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use lease::CatalogKey;
 use rpc::proto::v1 as pb;
 use rustix::fs::Access;
 use storage::{History, MountTable, Reach};
-use tenure_catalog::{Draft, FolderPair, Kind, Record, Refusal, address_of, folder_of, key, overlap, quoted, user_record};
+use tenure_catalog::{Draft, Kind, Record, Refusal, address_of, folder_of, key, overlap, quoted, user_record};
 use tenure_common::config::{Period, share_record};
 use tonic::Status;
 
@@ -36,26 +36,6 @@ pub(super) async fn on_own_thread<T: Send + 'static>(
         Ok(Ok(result)) => result,
         Ok(Err(_)) | Err(_) => Err("the file system of a share in the change does not answer".to_owned()),
     }
-}
-
-/// Those `pairs` for which this node can show that no file lies in both folders.
-pub(super) async fn disjoint_folders(pairs: BTreeSet<FolderPair>) -> BTreeSet<FolderPair> {
-    const UNKNOWN: &str = "the folder of a new share cannot be compared with that of a former one";
-    if pairs.is_empty() {
-        return pairs;
-    }
-    let is_disjoint = |pair: &FolderPair| {
-        let compared = are_disjoint(pair);
-        compared.inspect_err(|error| tracing::warn!(former = ?pair.former, new = ?pair.new, %error, "{UNKNOWN}")).unwrap_or(false)
-    };
-    let disjoint = on_own_thread(move || Ok(pairs.into_iter().filter(is_disjoint).collect())).await;
-    disjoint.inspect_err(|error| tracing::warn!(%error, "{UNKNOWN}")).unwrap_or_default()
-}
-
-fn are_disjoint(FolderPair { former, new }: &FolderPair) -> storage::Result<bool> {
-    // Without its `.tenure`, the former folder has been moved or unmounted, and its files can be anywhere.
-    let is_in_place = History::of(former)?.is_established();
-    Ok(is_in_place && !Reach::of(former)?.overlaps(&Reach::of(new)?)?)
 }
 
 impl CatalogNode {

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use files::{ShareSource, ShareSpec};
 use futures::future::{BoxFuture, join_all};
-use lease::{Catalog, case};
+use lease::{Catalog, VolumeId, case};
 use pool::{Pool, PoolAddress, interface_for};
 use raft::Consistency;
 use rpc::Ready;
 use rpc::proto::v1 as pb;
+use storage::Reach;
 use tenure_catalog::{Accounts, Kind, Record, address_of, history, key, quoted, server_rules, share_spec};
 use tenure_common::catalog_files;
 use tenure_common::config::{Config, share_record};
@@ -66,6 +67,10 @@ impl ShareSource for Source {
         let real = self.0.allowed_folder(&share.path)?;
         self.0.real_paths.lock().insert(share.share.get(), real);
         Ok(())
+    }
+
+    fn announce(&self, volume: VolumeId, reach: Arc<Reach>) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move { self.0.note_rivals(volume.get(), reach).await.map_err(|status| status.message().to_owned()) })
     }
 
     fn cluster(&self) -> Option<String> {
