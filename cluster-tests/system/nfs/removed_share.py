@@ -10,8 +10,6 @@ from harness.guest import booted
 from harness.host import equal, has, until
 from harness.kinds import LEASE_SECONDS, exporting
 from harness.machines import NODES, V4, holders
-from harness.raw import outcome
-from harness.raw_smb import Smb
 
 from nfs.linux import LOCK_NOT_GRANTED
 
@@ -116,7 +114,7 @@ def check_a_lock_outlasts_the_removal() -> None:
         cluster.do("share", "remove", "data")
         link.unlink()
         link.symlink_to(host)
-        until("the other share has the files", lambda: outcome(lambda: Smb("alice", "second").get("nfs3")) == "OK")
+        until("the other share has the files", lambda: status(lambda: cluster.connect(1, "second").facts("nfs3")) == OK)
         cluster.do("share", "remove", "second")
         add_again()
         equal(linux.error(guest_calls.write, holder, b"late"), "ESTALE")
