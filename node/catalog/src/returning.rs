@@ -22,12 +22,12 @@ pub struct Unrivalled {
 
 impl Draft {
     /// Tells the draft in which volumes clients have files open or locked. Call it before any edit.
+    /// It also ends the nodes' comparisons for former shares that have no locks to protect.
     pub fn set_busy_volumes(&mut self, volumes: BTreeSet<u64>) {
         self.busy_volumes = volumes;
-        // The nodes need not go on comparing their folders with that of a share without locks.
         for former in self.unrivalled() {
             if !self.is_busy(&former.record) {
-                self.note_rival(former);
+                self.stop_vouching_for(former);
             }
         }
     }
@@ -41,13 +41,13 @@ impl Draft {
         self.unrivalled().into_iter().filter(|former| volume_of(&former.record) != Some(volume)).collect()
     }
 
-    /// Notes that another volume may serve the files of this former share.
-    pub fn note_rival(&mut self, Unrivalled { mut record, .. }: Unrivalled) {
+    /// From now on, this former share counts as having had a rival.
+    pub fn stop_vouching_for(&mut self, Unrivalled { mut record, .. }: Unrivalled) {
         record.set_list(UNRIVALLED, Vec::new());
         self.put(record);
     }
 
-    /// Leaves out a share whose volume still has its folder: the nodes serve no rival beside that.
+    /// Skips each share whose volume still has that folder, because nodes refuse overlapping volumes.
     fn unrivalled(&self) -> Vec<Unrivalled> {
         let mut formers = self.all_with(Kind::Vacated, UNRIVALLED);
         formers.retain(|former| former.text(UNRIVALLED).is_some());
@@ -55,11 +55,11 @@ impl Draft {
             return Vec::new();
         }
         let served: BTreeSet<(u64, PathBuf)> = self.all(Kind::Share).iter().filter_map(volume_and_folder).collect();
-        let if_away = |record: Record| {
+        let unless_still_served = |record: Record| {
             let (_, folder) = volume_and_folder(&record).filter(|place| !served.contains(place))?;
             Some(Unrivalled { record, folder })
         };
-        formers.into_iter().filter_map(if_away).collect()
+        formers.into_iter().filter_map(unless_still_served).collect()
     }
 
     /// The remembered share that had both the path and the id of this one.

@@ -112,7 +112,7 @@ fn note_rivals(draft: &mut Draft) {
         let (Some(volume), Some(folder)) = (share.parsed(key::ID), folder_of(share)) else { continue };
         for former in draft.at_risk_from(volume) {
             if folder.ends_with("link") || overlap(vec![(&*former.folder, ()), (&*folder, ())]).is_some() {
-                draft.note_rival(former);
+                draft.stop_vouching_for(former);
             }
         }
     }

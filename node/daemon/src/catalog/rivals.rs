@@ -1,11 +1,12 @@
 //! Notes in the catalog that this node is about to serve the files of a former share. That share
 //! must then not come back with its locks (docs/nfs.md).
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use storage::{History, Reach};
-use tenure_catalog::{Draft, Unrivalled};
+use tenure_catalog::Draft;
 use tonic::Status;
 
 use super::files::on_own_thread;
@@ -15,31 +16,33 @@ impl CatalogNode {
     /// Returns once each former share that may have files in the volume's `reach` is noted.
     pub(super) async fn note_rivals(&self, volume: u64, reach: Arc<Reach>) -> Result<(), Status> {
         let applied = Draft::new(self.applied());
-        if aside(move || applied.at_risk_from(volume)).await?.is_empty() {
+        let formers = aside(move || applied.at_risk_from(volume)).await?;
+        let folders = possibly_overlapping(formers.into_iter().map(|former| former.folder).collect(), reach).await;
+        if folders.is_empty() {
             return Ok(());
         }
+        tracing::info!(volume, ?folders, "a share may reach the files of former shares");
         let prepare = |mut draft: Draft| {
-            let reach = Arc::clone(&reach);
-            async move {
-                for former in reached(draft.at_risk_from(volume), reach).await {
-                    tracing::info!(volume, folder = ?former.folder, "a share may reach the files of a former one");
-                    draft.note_rival(former);
-                }
-                Ok((draft, ()))
+            for former in draft.at_risk_from(volume).into_iter().filter(|former| folders.contains(&former.folder)) {
+                draft.stop_vouching_for(former);
             }
+            std::future::ready(Ok((draft, ())))
         };
         self.transact(rand::random(), prepare).await.map(drop)
     }
 }
 
-/// Those `formers` that this node cannot show to lie outside the `reach`.
-async fn reached(formers: Vec<Unrivalled>, reach: Arc<Reach>) -> Vec<Unrivalled> {
-    let mut left = formers.clone();
+/// Those `folders` that this node cannot show to lie outside the `reach`.
+async fn possibly_overlapping(folders: BTreeSet<PathBuf>, reach: Arc<Reach>) -> BTreeSet<PathBuf> {
+    if folders.is_empty() {
+        return folders;
+    }
+    let mut left = folders.clone();
     let compare = move || {
-        left.retain(|former| is_outside(&former.folder, &reach) != Ok(true));
+        left.retain(|folder| is_outside(folder, &reach) != Ok(true));
         Ok(left)
     };
-    on_own_thread(compare).await.unwrap_or(formers)
+    on_own_thread(compare).await.unwrap_or(folders)
 }
 
 fn is_outside(folder: &Path, reach: &Reach) -> storage::Result<bool> {
