@@ -318,12 +318,12 @@ def check_smb_clients_use_the_same_files() -> None:
         linux.call((point / "afterwards").write_text, "goes on")
 
     def takes_entries(most: int, work: Callable[..., None], *arguments: object) -> None:
-        """The nodes' renewals take an entry each second, which slow work cannot avoid."""
+        """While a file is written, the nodes' timers take about 8 entries a second, however many requests come."""
 
         def is_spared() -> bool:
             begun, before = time.monotonic(), cluster.metric(1, "applied_index")
             linux.call(work, *arguments)
-            return cluster.metric(1, "applied_index") - before <= most + int(time.monotonic() - begun)
+            return cluster.metric(1, "applied_index") - before <= most + int(8 * (time.monotonic() - begun))
 
         until(f"{work.__name__} takes at most {most} entries of the log", is_spared)
 
