@@ -114,7 +114,7 @@ def check_a_lock_outlasts_the_removal() -> None:
         cluster.do("share", "remove", "data")
         link.unlink()
         link.symlink_to(host)
-        until("the other share has the files", lambda: status(lambda: cluster.connect(1, "second").facts("nfs3")) == OK)
+        until("the other share has the files", lambda: "nfs3" in cluster.smbclient("second", node=1))
         cluster.do("share", "remove", "second")
         add_again()
         equal(linux.error(guest_calls.write, holder, b"late"), "ESTALE")

@@ -17,6 +17,9 @@ pub const BYTES_MAX: usize = 64 << 20;
 const COMPLETE: &str = "complete";
 /// The key which says that the records that the document lacks stay.
 pub const PARTIAL: &str = "partial";
+/// The key that keeps the nodes from making folders. Imports set it, because a missing folder there
+/// usually means storage that is not mounted.
+pub const EXISTING_FOLDERS: &str = "existing_folders";
 const EXAMPLE: &str = "a right file has lines such as [[share]], name = \"projects\" and path = \"/srv/projects\"";
 
 /// A document whose records are not checked yet.
@@ -25,6 +28,8 @@ pub struct Document {
     pub(super) kinds: BTreeSet<Kind>,
     /// It only adds and replaces records, and sets keys of the server and the domain.
     pub(super) is_partial: bool,
+    /// The nodes refuse a new share whose folder is missing, instead of making that folder.
+    pub needs_existing_folders: bool,
     pub(super) records: Vec<(Kind, pb::CatalogRecord)>,
 }
 
@@ -98,7 +103,7 @@ pub fn read(text: &str) -> Result<Document, Refusal> {
         return Err(Refusal::Invalid(format!("the file has more than {} MiB", BYTES_MAX >> 20)));
     }
     let text = rpc::text::decode(text.into()).map_err(|error| Refusal::Invalid(error.to_string()))?;
-    let mut document = Document { kinds: BTreeSet::new(), is_partial: false, records: Vec::new() };
+    let mut document = Document { kinds: BTreeSet::new(), is_partial: false, needs_existing_folders: false, records: Vec::new() };
     let mut counts = BTreeMap::new();
     for piece in pieces::split(&text)? {
         let table = text[piece.clone()].parse().map_err(|error| no_toml(&text, piece.start, &error))?;
@@ -124,6 +129,10 @@ fn add_table(document: &mut Document, table: toml::Table, counts: &mut BTreeMap<
         }
         if let (true, Value::Boolean(is_partial)) = (key.eq_ignore_ascii_case(PARTIAL), &value) {
             document.is_partial = *is_partial;
+            continue;
+        }
+        if let (true, Value::Boolean(needs)) = (key.eq_ignore_ascii_case(EXISTING_FOLDERS), &value) {
+            document.needs_existing_folders = *needs;
             continue;
         }
         let kind = Kind::named(&key).map_err(|refusal| Refusal::Invalid(format!("{refusal}; {EXAMPLE}")))?;

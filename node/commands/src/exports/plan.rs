@@ -68,7 +68,11 @@ impl Plan {
 
     pub(super) fn document(&self) -> Change {
         let shares: Vec<Table> = self.needed_shares().map(|share| share.keys.clone()).collect();
-        let parts = [(document::PARTIAL.to_owned(), Value::from(true)), ("share".to_owned(), shares.into())];
+        let parts = [
+            (document::PARTIAL.to_owned(), Value::from(true)),
+            (document::EXISTING_FOLDERS.to_owned(), Value::from(true)),
+            ("share".to_owned(), shares.into()),
+        ];
         Change::Document(Table::from_iter(parts).to_string())
     }
 

@@ -129,6 +129,7 @@ impl Plan {
     fn document(&self, (users, groups): &(Vec<Value>, Vec<Value>), shares: Vec<Table>) -> Change {
         let parts = [
             (document::PARTIAL, Value::from(true)),
+            (document::EXISTING_FOLDERS, Value::from(true)),
             ("server", self.server.clone().into()),
             ("share", shares.into()),
             ("user", users.clone().into()),

@@ -218,6 +218,9 @@ impl CatalogNode {
         let wanted = aside(move || {
             // The change itself reports the faults of the document.
             let Ok(document) = document::read(&text) else { return BTreeSet::new() };
+            if document.needs_existing_folders {
+                return BTreeSet::new();
+            }
             // The folder of a share that exists must not be made anew: its mount may be missing.
             let new = document.share_folders().filter(|(name, _)| Record::find(&catalog, Kind::Share, name.trim()).is_none());
             new.map(|(_, folder)| folder).filter(|folder| folder.is_absolute()).collect()
