@@ -251,8 +251,9 @@ def check_the_nodes_take_snapshots() -> None:
         until("the first is taken", intervals)
         with cluster.fault("kill", cluster.leader()):
             until("three are taken", lambda: len(intervals()) >= 3)
-        # One that began at the end of its interval has the next one's time.
-        assert all(intervals().count(interval) == 1 for interval in intervals()[1:]), intervals()
+        # The first can begin at the end of its interval, and then has the next one's time.
+        later = intervals()[1:]
+        assert len(set(later)) == len(later), intervals()
         until("two are kept", lambda: len(list((host / ".snapshots").glob("scheduled-*"))) == 2)
         assert (host / ".snapshots" / manual).is_dir()
 
