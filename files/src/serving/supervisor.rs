@@ -275,7 +275,8 @@ impl Supervisor<'_> {
         self.on_file_system(move || overlaps::refusal(id, &reach, &others)).await
     }
 
-    /// Tells the cluster which folders the share reaches, before clients use them.
+    /// Has the cluster compare this share's folders with those of removed shares, whose locks its
+    /// clients would bypass. Call it before clients can use those folders.
     async fn announce_reach(&self) -> storage::Result<()> {
         let Some(source) = self.shares.settings.source.get() else { return Ok(()) };
         let reach = Arc::new(self.on_path(Reach::of).await?);

@@ -16,7 +16,7 @@ use super::{Draft, Kind, Record, folder_of, key};
 #[derive(Debug, Clone)]
 pub struct Unrivalled {
     record: Record,
-    /// The folder of its former volume.
+    /// The top folder of the volume that the share belonged to.
     pub folder: PathBuf,
 }
 
@@ -36,18 +36,21 @@ impl Draft {
         volume_of(former).is_some_and(|volume| self.busy_volumes.contains(&volume))
     }
 
-    /// The former shares whose rival this volume becomes if it reaches their files.
+    /// The removed or moved shares whose locks the clients of `volume` would bypass, if the folders
+    /// overlap.
     pub fn at_risk_from(&self, volume: u64) -> Vec<Unrivalled> {
         self.unrivalled().into_iter().filter(|former| volume_of(&former.record) != Some(volume)).collect()
     }
 
-    /// From now on, this former share counts as having had a rival.
+    /// Records that another volume may have served this former share's files. If the share returns
+    /// while clients hold opens or locks, it gets a new id.
     pub fn stop_vouching_for(&mut self, Unrivalled { mut record, .. }: Unrivalled) {
         record.set_list(UNRIVALLED, Vec::new());
         self.put(record);
     }
 
-    /// Skips each share whose volume still has that folder, because nodes refuse overlapping volumes.
+    /// The former shares whose files no other volume has served. The list leaves out a share whose
+    /// volume still has the same folder, because the nodes refuse volumes that overlap.
     fn unrivalled(&self) -> Vec<Unrivalled> {
         let mut formers = self.all_with(Kind::Vacated, UNRIVALLED);
         formers.retain(|former| former.text(UNRIVALLED).is_some());

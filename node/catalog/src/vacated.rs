@@ -8,7 +8,7 @@ use super::{Draft, Kind, Record, key};
 /// How many former shares the catalog remembers.
 const VACATED_MAX: usize = 2048;
 
-/// The key that a former share has while the nodes vouch that no other volume has served its files.
+/// A former share's record has this key until another volume may have served the share's files.
 pub(super) const UNRIVALLED: &str = "unrivalled";
 
 impl Draft {

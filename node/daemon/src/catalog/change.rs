@@ -46,7 +46,7 @@ impl Edit {
     fn may_give_path(&self) -> bool {
         match self {
             Edit::Asked(Change::Add(record) | Change::Set(record)) => Kind::named(&record.kind) == Ok(Kind::Share),
-            // An imported share is served already, with its id and its locks.
+            // An import moves shares from the nodes' files into the catalog, and they keep their paths and ids.
             Edit::Asked(Change::Remove(_) | Change::ImportFiles(_)) => false,
             Edit::Asked(Change::Document(_)) | Edit::Undo(_) => true,
         }

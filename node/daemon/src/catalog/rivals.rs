@@ -13,7 +13,8 @@ use super::files::on_own_thread;
 use super::{CatalogNode, aside};
 
 impl CatalogNode {
-    /// Returns once each former share that may have files in the volume's `reach` is noted.
+    /// Marks in the catalog each former share whose folder may overlap with `reach`, which is all
+    /// folders that the volume's clients can get to.
     pub(super) async fn note_rivals(&self, volume: u64, reach: Arc<Reach>) -> Result<(), Status> {
         let applied = Draft::new(self.applied());
         let formers = aside(move || applied.at_risk_from(volume)).await?;
