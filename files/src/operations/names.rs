@@ -101,6 +101,11 @@ impl Share {
         let kind = entry.named().kind();
         if kind == Kind::Directory {
             caller.service.tell_looks_in(self.volume.id()).await;
+            if !matches!(by, By::Nfs) {
+                caller
+                    .await_newest_transient_opens(&FileKey { volume: self.volume.id(), file: entry.named().id(), stream: None })
+                    .await?;
+            }
         }
         self.doubt_if_put_into_bin(caller, &entry, &planned).await?;
         let mut replaced = None;

@@ -101,6 +101,17 @@ impl Inode {
 }
 
 impl Caller<'_> {
+    /// Like [`await_transient_opens`](Self::await_transient_opens), but it also waits for opens that
+    /// this node's copy of the table does not show yet.
+    #[boxed]
+    pub(crate) async fn await_newest_transient_opens(&self, file: &FileKey) -> Result<()> {
+        if self.service.settings.has_nfs3(file.volume) {
+            self.service.read_table(|_| ()).await?;
+            self.await_transient_opens(file).await;
+        }
+        Ok(())
+    }
+
     /// Waits a moment for the end of the transient opens of a file, or of those below a folder.
     /// False if the volume has no NFS 3 clients, or if they go on using the file.
     #[boxed]
