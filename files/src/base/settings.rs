@@ -14,6 +14,11 @@ use storage::Reach;
 
 use crate::base::terms::Name;
 
+/// The cluster has not answered a question about the locks in a folder. The text says why.
+#[derive(Debug, thiserror::Error)]
+#[error("the node has yet to learn which locks clients hold in its folder: {0}")]
+pub struct LocksUnknown(pub String);
+
 /// The part of a node that keeps its shares and users equal to the cluster's catalog.
 pub trait ShareSource: Debug + Send + Sync {
     /// Waits until the node follows every change that the cluster has made so far.
@@ -30,7 +35,13 @@ pub trait ShareSource: Debug + Send + Sync {
 
     /// Tells the cluster which folders a volume is about to serve, since a removed share may still
     /// have locks there. After an error the node must not serve them.
-    fn announce(&self, volume: VolumeId, reach: Arc<Reach>) -> BoxFuture<'_, Result<(), String>>;
+    fn announce(&self, volume: VolumeId, reach: Arc<Reach>) -> BoxFuture<'_, Result<(), LocksUnknown>>;
+
+    /// The volumes in which clients have files open or locked.
+    fn busy_volumes(&self) -> BoxFuture<'_, Result<BTreeSet<u64>, LocksUnknown>>;
+
+    /// Gives the catalog's shares of this volume new ids, so that their clients' handles become stale.
+    fn renumber(&self, volume: VolumeId) -> BoxFuture<'_, Result<(), LocksUnknown>>;
 
     /// A name for the node's cluster that a restore changes, and that can be part of a file name.
     /// Without one, the node does not look for other clusters on its storage.

@@ -3,6 +3,7 @@
 mod claim;
 mod compare;
 mod copies;
+mod other_volumes;
 mod serve;
 
 use std::collections::BTreeSet;
@@ -183,7 +184,8 @@ impl Supervisor<'_> {
         let (identity, history) = looked?;
         let established = history.is_established();
         self.slot.state.send_modify(|state| state.established = established);
-        if let Some(refusal) = self.overlap().await? {
+        let reach = Arc::new(self.on_path(Reach::of).await?);
+        if let Some(refusal) = self.overlap(&reach).await? {
             self.report(State { established, problems: vec![refusal], ..State::default() });
             return Ok(None);
         }
@@ -204,7 +206,7 @@ impl Supervisor<'_> {
             return Ok(None);
         }
         if self.on_path(Abilities::is_read_only_at).await? {
-            return self.begin_read_only(identity, history).await;
+            return self.begin_read_only(identity, history, reach).await;
         }
         let has_share = |member: &&Member| member.share(self.slot.config().share).is_some_and(|share| share.established);
         let holders: Vec<&str> = members.iter().filter(has_share).map(|member| member.name.as_str()).collect();
@@ -238,18 +240,27 @@ impl Supervisor<'_> {
             Verdict::Serve if !refusals.is_empty() => unserved(false, refusals),
             // Something was mounted or unmounted during the probes.
             Verdict::Serve if self.on_path(look_at).await?.0 != identity => return Ok(None),
-            Verdict::Serve => return self.begin_serving(folder, &relations).await,
+            Verdict::Serve => return self.begin_serving(folder, &relations, reach).await,
         };
         self.report(state);
         Ok(None)
     }
 
     /// Opens a share on a read-only mount. No probe can be written there, so the node cannot compare its folder with those of the others.
-    async fn begin_read_only(&mut self, identity: (u64, u64), history: History) -> storage::Result<Option<(Folder, Arc<Share>)>> {
+    async fn begin_read_only(
+        &mut self,
+        identity: (u64, u64),
+        history: History,
+        reach: Arc<Reach>,
+    ) -> storage::Result<Option<(Folder, Arc<Share>)>> {
         let refusal = match (self.slot.config().read_only, history) {
             (false, _) => "its file system is mounted read-only, or is a snapshot; set read_only = true, or make it writable",
             (true, History::Empty) => "its folder is empty and read-only; is the file system mounted?",
             (true, History::Unserved | History::Unprobed | History::Probed) => {
+                if let Err(why) = self.announce(reach).await {
+                    self.report_waiting(why);
+                    return Ok(None);
+                }
                 let folder = Folder::new(identity, history, self.on_path(Abilities::of).await?);
                 let share = self.open(&folder).await?;
                 self.report(folder.state(&share, &[], self.space(&folder).await));
@@ -265,25 +276,6 @@ impl Supervisor<'_> {
         let spec = self.slot.config();
         let Some(source) = self.shares.settings.source.get().filter(|_| spec.of_catalog).cloned() else { return Ok(Ok(())) };
         self.on_file_system(move || Ok(source.check_folder(&spec))).await
-    }
-
-    /// Says so if an older share has files of this one.
-    async fn overlap(&self) -> storage::Result<Option<String>> {
-        let reach = Arc::new(self.on_path(Reach::of).await?);
-        *self.slot.reach.lock() = Some(Arc::clone(&reach));
-        let (id, others) = (self.slot.config().share, self.shares.reaches());
-        self.on_file_system(move || overlaps::refusal(id, &reach, &others)).await
-    }
-
-    /// Has the cluster compare this share's folders with those of removed shares, whose locks its
-    /// clients would bypass. Call it before clients can use those folders.
-    async fn announce_reach(&self) -> storage::Result<()> {
-        let Some(source) = self.shares.settings.source.get() else { return Ok(()) };
-        let reach = Arc::new(self.on_path(Reach::of).await?);
-        source.announce(self.slot.config().volume, reach).await.map_err(|why| {
-            tracing::warn!(share = self.slot.config().name, why, "cannot compare the folder with those of removed shares");
-            storage::Error::Busy
-        })
     }
 
     fn id_conflict(&self, serves: bool, members: &[Member]) -> Option<String> {
@@ -363,7 +355,6 @@ impl Supervisor<'_> {
             return Err(storage::Error::NotFound);
         }
         self.check_write_cache(folder).await?;
-        self.announce_reach().await?;
         Ok(Arc::new(Share::new(Arc::clone(&self.slot.registration), volume, journal, Some(Arc::clone(&self.shares.signals)))))
     }
 
@@ -403,10 +394,11 @@ impl Supervisor<'_> {
             reach => reach.is_some(),
         };
         if !is_compared {
-            if let Some(refusal) = self.overlap().await.map_err(|error| unusable(share, error))? {
+            let reach = Arc::new(self.on_path(Reach::of).await.map_err(|error| unusable(share, error))?);
+            if let Some(refusal) = self.overlap(&reach).await.map_err(|error| unusable(share, error))? {
                 return Err(vec![refusal]);
             }
-            self.announce_reach().await.map_err(|error| unusable(share, error))?;
+            self.announce(reach).await.map_err(|why| vec![why])?;
         }
         let members = self.shares.members().unwrap_or_default();
         if let Some(conflict) = self.id_conflict(true, &members) {

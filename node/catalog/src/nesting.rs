@@ -52,7 +52,7 @@ impl Draft {
                 check_inside(share, folder.strip_prefix(top).unwrap_or(folder), around)?;
                 inside = vec![around.text(key::ID).unwrap_or_default().to_owned(), top.display().to_string()];
             }
-            if before(share).is_some_and(|old| old.list("inside") != inside) {
+            if before(share).is_some_and(|old| old.list("inside") != inside && old.text(key::ID) == share.text(key::ID)) {
                 return Err(Refusal::Conflict(format!(
                     "{share} would overlap with other shares than before, and so lose the .tenure that has its streams: remove it first"
                 )));

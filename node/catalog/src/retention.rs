@@ -164,7 +164,6 @@ impl Retained {
 impl Draft {
     /// Begins the grace of each share whose retention gets shorter. `now` is in seconds since 1970.
     pub fn delay_deletions(&mut self, now: u64) {
-        self.note_vacated_folders(now);
         for mut share in self.written(Kind::Share).cloned().collect::<Vec<_>>() {
             let before = Record::find(&self.base, Kind::Share, &share.name);
             let predecessor = self.predecessor(&share);

@@ -22,9 +22,12 @@ pub struct Unrivalled {
 
 impl Draft {
     /// Tells the draft in which volumes clients have files open or locked. Call it before any edit.
-    /// It also ends the nodes' comparisons for former shares that have no locks to protect.
     pub fn set_busy_volumes(&mut self, volumes: BTreeSet<u64>) {
         self.busy_volumes = volumes;
+    }
+
+    /// Spares the nodes their comparisons with former shares that have no locks to protect.
+    pub fn stop_vouching_for_idle_shares(&mut self) {
         for former in self.unrivalled() {
             if !self.is_busy(&former.record) {
                 self.stop_vouching_for(former);
@@ -112,6 +115,21 @@ impl Draft {
             !self.busy_volumes.is_subset(&served)
         };
         self.busy_volumes.contains(&id) || was_issued && has_orphan() && !self.kept_files_to_itself(&share)
+    }
+
+    /// Gives each share of a volume a new id, so that all handles of its clients become stale.
+    /// `file_ids` are those of the shares in the node's own file.
+    pub fn renumber(&mut self, volume: u64, file_ids: impl Iterator<Item = u64>) {
+        let shares = self.all(Kind::Share);
+        let mut ids = shares.iter().filter_map(|share| share.parsed(key::ID)).chain(file_ids).collect();
+        let former_ids = self.former_ids();
+        let Some(outer) = shares.iter().find(|share| share.parsed(key::ID) == Some(volume)) else { return };
+        let new_volume = self.give_new_id(outer.clone(), &mut ids, &former_ids);
+        for mut inner in shares.into_iter().filter(|share| share.parsed("inside") == Some(volume)) {
+            let folder = inner.list("inside").last().cloned().unwrap_or_default();
+            inner.set_list("inside", vec![new_volume.to_string(), folder]);
+            self.give_new_id(inner, &mut ids, &former_ids);
+        }
     }
 
     /// The ids that clients may still have in their handles, and that no new share may get.

@@ -37,6 +37,7 @@ struct Table {
     now: u64,
     last_plan: Plan,
     last_consent: u64,
+    rule_level: u32,
     busy_volumes: std::collections::BTreeSet<u64>,
 }
 
@@ -44,14 +45,23 @@ impl Table {
     fn new() -> Table {
         let mut state = State::new();
         drop(state.apply_action(&ActionEntry::new(LogTime::ZERO, None, Command::RaiseRules { level: CATALOG_SINCE }.into())));
-        Table { state, now: 1000, last_plan: Plan::default(), last_consent: 0, busy_volumes: [].into() }
+        Table {
+            state,
+            now: 1000,
+            last_plan: Plan::default(),
+            last_consent: 0,
+            busy_volumes: [].into(),
+            rule_level: lease::RULE_LEVEL,
+        }
     }
 
     /// Returns the number of differences.
     fn change(&mut self, edit: impl FnOnce(&mut Draft) -> Result<(), Refusal>) -> Result<u64, String> {
         let mut draft = Draft::new(self.state.catalog().clone());
         draft.set_busy_volumes(self.busy_volumes.clone());
+        draft.stop_vouching_for_idle_shares();
         edit(&mut draft)
+            .map(|()| draft.note_vacated_folders(self.now, self.rule_level))
             .map(|()| draft.delay_deletions(self.now))
             .and_then(|()| draft.check(&[]))
             .and_then(|()| draft.resolve(&BTreeMap::from([("stranger".to_owned(), STRANGER.parse().unwrap())])))
@@ -243,6 +253,18 @@ fn a_share_that_comes_back_with_its_name_and_path_has_its_id() {
 }
 
 #[test]
+fn a_share_with_locks_gets_a_new_id_if_older_nodes_could_have_served_its_files_unnoticed() {
+    let id_after_return = |rule_level: u32| {
+        let mut table = Table { rule_level, ..Table::after(&["share add a path=/srv/a"]) };
+        table.busy_volumes.insert(1001);
+        table.run("share remove a").unwrap();
+        table.run("share add a path=/srv/a").unwrap();
+        Record::find(table.state.catalog(), Kind::Share, "a").and_then(|share| share.parsed::<u64>("id"))
+    };
+    assert_eq!([27, 28].map(id_after_return), [Some(1002), Some(1001)]);
+}
+
+#[test]
 fn a_share_with_locks_gets_a_new_id_after_another_volume_may_have_served_its_files() {
     // True if share a has the same id at the end as at first. With `has_locks`, clients hold locks
     // in the volume of the first share that the commands add.
@@ -295,6 +317,22 @@ fn a_share_with_locks_gets_a_new_id_after_another_volume_may_have_served_its_fil
     assert_eq!(table.list(Kind::Share, "a", "id"), ["1003"]);
     let after_explicit_id = ["share add a path=/srv/a id=1001", remove, "share add b path=/srv/a"];
     assert_eq!(Table::after(&after_explicit_id).list(Kind::Share, "b", "id"), ["1002"]);
+}
+
+#[test]
+fn a_volume_is_renumbered_once_with_the_shares_inside_it_and_its_old_export_still_applies() {
+    let mut table = Table::after(&["share add a path=/srv/a", "share add b path=/srv/a/b", "share add c path=/srv/c"]);
+    let export = table.export(true);
+    for _ in 0..2 {
+        let renumber = |draft: &mut Draft| {
+            draft.renumber(1001, [1004].into_iter());
+            Ok(())
+        };
+        table.change(renumber).unwrap();
+    }
+    assert_eq!(["a", "b", "c"].map(|name| table.list(Kind::Share, name, "id").concat()), ["1005", "1006", "1003"]);
+    assert_eq!(table.list(Kind::Share, "b", "inside"), ["1005", "/srv/a"]);
+    assert_eq!(table.apply(&export), Ok(0));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Remembers the keys of a share that is removed or gets another path.
+//! Remembers the keys of a share that is removed, or gets another path or id.
 //!
 //! Its files stay, so the plan compares the next share at that path with it. Otherwise, replacing a
 //! share with one of another name could widen access or empty recycle bins without a warning.
@@ -10,14 +10,17 @@ const VACATED_MAX: usize = 2048;
 
 /// A former share's record has this key until another volume may have served the share's files.
 pub(super) const UNRIVALLED: &str = "unrivalled";
+/// Below this rule level a node may serve a former share's files without removing that key.
+const UNRIVALLED_SINCE: u32 = 28;
 
 impl Draft {
     /// Notes the folders that shares leave in this change. `now` is in seconds since 1970.
-    pub(super) fn note_vacated_folders(&mut self, now: u64) {
+    pub fn note_vacated_folders(&mut self, now: u64, rule_level: u32) {
         let leaving = self.changed().filter_map(|(before, after)| {
-            before.filter(|before| {
-                before.kind == Kind::Share && after.is_none_or(|after| after.text(key::PATH) != before.text(key::PATH))
-            })
+            let stays = |before: &Record| {
+                after.is_some_and(|after| [key::PATH, key::ID].iter().all(|key| after.text(*key) == before.text(*key)))
+            };
+            before.filter(|before| before.kind == Kind::Share && !stays(before))
         });
         let leaving: Vec<Record> = leaving.collect();
         if leaving.is_empty() {
@@ -35,7 +38,10 @@ impl Draft {
             }
             let name = std::mem::replace(&mut share.name, path);
             share.kind = Kind::Vacated;
-            self.put(share.with("name", name).with("time", now).with(UNRIVALLED, true));
+            if rule_level >= UNRIVALLED_SINCE {
+                share = share.with(UNRIVALLED, true);
+            }
+            self.put(share.with("name", name).with("time", now));
         }
         let mut all = self.all(Kind::Vacated);
         all.sort_by_key(|folder| std::cmp::Reverse(folder.parsed::<u64>("time")));

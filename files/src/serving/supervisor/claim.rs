@@ -237,7 +237,7 @@ impl Supervisor<'_> {
         };
         // The seed tells two clusters of one name apart.
         let Ok(Ok(seed)) = timeout(LOOK_EVERY, running.near.seed()).await else {
-            self.report_unclaimed("the node waits for its cluster to start".to_owned());
+            self.report_waiting("the node waits for its cluster to start".to_owned());
             return Ok(false);
         };
         let patience = if folder.abilities.remote { SLOW_ANSWER_WITHIN } else { ANSWER_WITHIN };
@@ -251,11 +251,11 @@ impl Supervisor<'_> {
         let (own, known) = (Claimant { has_majority: has_majority(self.shares), ..own }, self.rival.clone());
         self.rival = self.on_path(move |path| acquire(path, &own, known)).await?;
         let Some(rival) = &self.rival else { return Ok(true) };
-        self.report_unclaimed(rival.problem());
+        self.report_waiting(rival.problem());
         Ok(false)
     }
 
-    fn report_unclaimed(&mut self, why: String) {
+    pub(super) fn report_waiting(&mut self, why: String) {
         let (undecided, established) = (!matches!(self.rival, Some(Rival::Serving(_))), self.slot.state.borrow().established);
         self.report(State { undecided, established, problems: vec![why], ..State::default() });
     }

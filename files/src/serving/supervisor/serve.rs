@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use lease::Writes;
-use storage::{Storage, WriteCache};
+use storage::{Reach, Storage, WriteCache};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -26,13 +26,23 @@ impl Supervisor<'_> {
         suspension.borrow().count
     }
 
-    /// Opens a share whose folder has passed all checks, unless another cluster has it.
+    /// Opens a share whose folder has passed all checks, unless another cluster has it, or
+    /// another volume has bypassed its locks.
     pub(super) async fn begin_serving(
         &mut self,
         folder: Folder,
         relations: &[(&str, Relation)],
+        reach: Arc<Reach>,
     ) -> storage::Result<Option<(Folder, Arc<Share>)>> {
         if !self.claim(&folder).await? {
+            return Ok(None);
+        }
+        if let Err(why) = self.announce(reach).await {
+            self.report_waiting(why);
+            return Ok(None);
+        }
+        if let Err(why) = self.take_over_folder().await? {
+            self.report(State { established: true, problems: vec![why], ..State::default() });
             return Ok(None);
         }
         let share = self.open(&folder).await?;

@@ -6,23 +6,29 @@
 //! caches lookups and no listings.
 //!
 //! A cluster that may take long to answer says so with a file `slow-CLUSTER`.
+//!
+//! The file `volume-ID` names the volume as which the folder was last served. Each earlier volume
+//! has a file `displaced-ID`.
 
 use std::os::fd::OwnedFd;
 use std::path::Path;
 
+use lease::VolumeId;
 use rustix::io::Errno;
 
 use super::Mount;
 use super::entries::look_up_again;
 use super::folder::{open_directory, open_root, remove_if_there, sync_folder, texts_of};
 use super::hidden_folder::{self, HIDDEN};
-use crate::base::error::Result;
+use crate::base::error::{Error, Result};
 use crate::base::identity;
 use crate::base::name::Name;
 use crate::base::sys::{self, AtFlags, CWD, StatxFlags};
 
 const CLUSTERS: &str = "clusters";
 const SLOW_PREFIX: &str = "slow-";
+const VOLUME_PREFIX: &str = "volume-";
+const DISPLACED_PREFIX: &str = "displaced-";
 
 /// The kinds of marker file that a cluster puts into a share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,6 +111,38 @@ impl Claims {
     /// Tells other clusters that this one may take long to answer.
     pub fn mark_as_slow(&mut self, cluster: &str) -> Result<()> {
         self.add_file(&[SLOW_PREFIX, cluster].concat())
+    }
+
+    /// True if the folder has been served as this volume, and afterwards as another.
+    pub fn has_displaced(&self, volume: VolumeId) -> bool {
+        self.names.contains(&format!("{DISPLACED_PREFIX}{}", volume.get()))
+    }
+
+    /// The ids of the volumes that would be displaced by this one.
+    pub fn other_volumes(&self, volume: VolumeId) -> impl Iterator<Item = u64> {
+        let noted = self.names.iter().filter_map(|name| name.strip_prefix(VOLUME_PREFIX)?.parse().ok());
+        noted.filter(move |id| *id != volume.get())
+    }
+
+    /// Notes that the folder is served as this volume from now on.
+    pub fn note_volume(&mut self, volume: VolumeId) -> Result<()> {
+        let own = volume.get();
+        for other in Vec::from_iter(self.other_volumes(volume)) {
+            self.add_file(&format!("{DISPLACED_PREFIX}{other}"))?;
+            self.remove_file(&format!("{VOLUME_PREFIX}{other}"))?;
+        }
+        if self.has_displaced(volume) {
+            self.remove_file(&format!("{DISPLACED_PREFIX}{own}"))?;
+        }
+        let name = format!("{VOLUME_PREFIX}{own}");
+        if self.names.contains(&name) {
+            return Ok(());
+        }
+        match self.add_file(&name) {
+            // A full disk has to be served, so that clients can make room.
+            Err(Error::DiskFull) => Ok(()),
+            added => added,
+        }
     }
 
     fn add_file(&mut self, name: &str) -> Result<()> {

@@ -308,6 +308,7 @@ impl CatalogNode {
         let mut warnings = if imports { self.import_files(&mut draft).await? } else { Vec::new() };
         if draft.base().count(Kind::Vacated as u8) > 0 && edit.may_give_path() {
             draft.set_busy_volumes(self.busy_volumes().await?);
+            draft.stop_vouching_for_idle_shares();
         }
         let node = Arc::clone(self);
         // An operator with a shell can always make a new administrator, so only a browser is refused.
@@ -354,17 +355,6 @@ impl CatalogNode {
         aside(move || Drafted::complete(draft, Drafted { outcome, shares, values, ..Drafted::default() }, &author, imports)).await
     }
 
-    /// The volumes in which clients have files open or locked.
-    async fn busy_volumes(&self) -> Result<BTreeSet<u64>, Status> {
-        let read =
-            |state: &lease::State| (state.opens().map(|open| open.file.volume.get()).collect::<BTreeSet<u64>>(), state.view());
-        let (mut volumes, table) =
-            self.coordinator.read(Consistency::Stale, read).await.map_err(|why| rpc::status::unavailable(&why))?;
-        // Locks of NFS 3 can exist without an open.
-        volumes.extend(aside(move || table.nlm_locks()).await?.iter().map(|locks| locks.file.volume.get()));
-        Ok(volumes)
-    }
-
     fn edit(&self, draft: &mut Draft, edit: &Edit) -> Result<(), Refusal> {
         match edit {
             Edit::Asked(Change::Add(record)) => draft.add(record),
@@ -374,8 +364,10 @@ impl CatalogNode {
             Edit::Asked(Change::ImportFiles(_)) => Ok(()),
             Edit::Undo(number) => draft.undo(*number),
         }?;
-        draft.add_keys_of_new_shares(self.coordinator.progress().borrow().rule_level);
-        draft.delay_deletions(identity::domain::now());
+        let (rule_level, now) = (self.coordinator.progress().borrow().rule_level, identity::domain::now());
+        draft.add_keys_of_new_shares(rule_level);
+        draft.note_vacated_folders(now, rule_level);
+        draft.delay_deletions(now);
         if !draft.files_imported() {
             draft.changed().filter_map(|(_, after)| after).try_for_each(|record| self.check_against_files(record))?;
         }

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use files::{ShareSource, ShareSpec};
+use files::{LocksUnknown, ShareSource, ShareSpec};
+use futures::TryFutureExt as _;
 use futures::future::{BoxFuture, join_all};
 use lease::{Catalog, VolumeId, case};
 use pool::{Pool, PoolAddress, interface_for};
@@ -40,6 +41,11 @@ pub(crate) fn file_specs(config: &Config) -> Vec<ShareSpec> {
 #[derive(Debug)]
 pub(super) struct Source(pub(super) Arc<CatalogNode>);
 
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of map_err")]
+fn locks_unknown(status: Status) -> LocksUnknown {
+    LocksUnknown(status.message().to_owned())
+}
+
 impl ShareSource for Source {
     fn has_caught_up(&self) -> bool {
         self.0.caught_up.get().is_some()
@@ -69,8 +75,16 @@ impl ShareSource for Source {
         Ok(())
     }
 
-    fn announce(&self, volume: VolumeId, reach: Arc<Reach>) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async move { self.0.note_rivals(volume.get(), reach).await.map_err(|status| status.message().to_owned()) })
+    fn announce(&self, volume: VolumeId, reach: Arc<Reach>) -> BoxFuture<'_, Result<(), LocksUnknown>> {
+        Box::pin(self.0.note_rivals(volume.get(), reach).map_err(locks_unknown))
+    }
+
+    fn busy_volumes(&self) -> BoxFuture<'_, Result<BTreeSet<u64>, LocksUnknown>> {
+        Box::pin(self.0.busy_volumes().map_err(locks_unknown))
+    }
+
+    fn renumber(&self, volume: VolumeId) -> BoxFuture<'_, Result<(), LocksUnknown>> {
+        Box::pin(self.0.renumber(volume.get()).map_err(locks_unknown))
     }
 
     fn cluster(&self) -> Option<String> {

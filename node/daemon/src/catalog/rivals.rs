@@ -1,18 +1,42 @@
-//! Notes in the catalog that this node is about to serve the files of a former share. That share
-//! must then not come back with its locks (docs/nfs.md).
+//! Keeps clients from going on under locks that another volume, which has served the same files,
+//! has not seen (docs/nfs.md).
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raft::Consistency;
 use storage::{History, Reach};
-use tenure_catalog::Draft;
+use tenure_catalog::{Draft, key};
 use tonic::Status;
 
 use super::files::on_own_thread;
 use super::{CatalogNode, aside};
 
 impl CatalogNode {
+    /// The volumes in which clients have files open or locked.
+    pub(super) async fn busy_volumes(&self) -> Result<BTreeSet<u64>, Status> {
+        // The read below is from this node's copy of the table, which this call brings up to date.
+        self.newest().await?;
+        let read =
+            |state: &lease::State| (state.opens().map(|open| open.file.volume.get()).collect::<BTreeSet<u64>>(), state.view());
+        let (mut volumes, table) =
+            self.coordinator.read(Consistency::Stale, read).await.map_err(|why| rpc::status::unavailable(&why))?;
+        // Locks of NFS 3 can exist without an open.
+        volumes.extend(aside(move || table.nlm_locks()).await?.iter().map(|locks| locks.file.volume.get()));
+        Ok(volumes)
+    }
+
+    /// Gives the shares of a volume new ids, unless another node has done so.
+    pub(super) async fn renumber(&self, volume: u64) -> Result<(), Status> {
+        let prepare = |mut draft: Draft| {
+            draft.renumber(volume, self.file_shares().iter().filter_map(|share| share.parsed(key::ID)));
+            draft.note_vacated_folders(identity::domain::now(), self.coordinator.progress().borrow().rule_level);
+            std::future::ready(Ok((draft, ())))
+        };
+        self.transact(rand::random(), prepare).await.map(drop)
+    }
+
     /// Marks in the catalog each former share whose folder may overlap with `reach`, which is all
     /// folders that the volume's clients can get to.
     pub(super) async fn note_rivals(&self, volume: u64, reach: Arc<Reach>) -> Result<(), Status> {
