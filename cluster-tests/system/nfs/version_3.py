@@ -201,6 +201,8 @@ def check_smb_and_nfs_4_use_the_same_files() -> None:
         linux.run(f"cd {point}; mkdir folder; echo text >folder/file")
         smb.rename("folder", "moved")
         equal(linux.run(f"cat {point}/moved/file"), "text")
+        linux.run(f"cd {point}; mkdir -p tree/a/b; echo text >tree/a/b/file")
+        smb.rename("tree", "moved-tree")
 
     def steady_use_takes_no_entry() -> None:
         descriptor = linux.call(os.open, point / "counted", os.O_RDWR | os.O_CREAT)

@@ -101,11 +101,6 @@ impl Share {
         let kind = entry.named().kind();
         if kind == Kind::Directory {
             caller.service.tell_looks_in(self.volume.id()).await;
-            if !matches!(by, By::Nfs) {
-                caller
-                    .await_newest_transient_opens(&FileKey { volume: self.volume.id(), file: entry.named().id(), stream: None })
-                    .await?;
-            }
         }
         self.doubt_if_put_into_bin(caller, &entry, &planned).await?;
         let mut replaced = None;
@@ -115,6 +110,9 @@ impl Share {
         }
         let change = NameChange::Rename(self.prepare_name(caller, by, &planned).await);
         let intent = self.intent(&entry, &planned.from, change);
+        if !matches!(by, By::Nfs) {
+            caller.await_transient_opens_in_way_of(&intent).await;
+        }
         let rename = move |share: &Share, permit: Permit<'_>| {
             let change = || relocate(&entry, &planned, |entry| share.volume.rename_exactly(entry, &planned, permit));
             let changed = share.keeping_replaced(replaced.as_deref(), permit, change)?;
@@ -144,6 +142,9 @@ impl Share {
         let replaced = if recycles { Box::pin(self.mark_replaced(caller, &planned)).await? } else { None };
         let change = NameChange::Link(self.prepare_name(caller, by, &planned).await);
         let intent = self.intent(&entry, &planned.from, change);
+        if !matches!(by, By::Nfs) {
+            caller.await_transient_opens_in_way_of(&intent).await;
+        }
         let link = move |share: &Share, permit: Permit<'_>| {
             let change = || relocate(&entry, &planned, |entry| share.volume.link_exactly(entry, &planned, permit));
             let changed = share.keeping_replaced(replaced.as_deref(), permit, change)?;
@@ -207,9 +208,6 @@ impl Share {
         if let Some(file) = *replaces {
             let replaced = FileKey { file, ..folder.key() };
             caller.service.tell_looks_at(&replaced).await;
-            if !matches!(by, By::Nfs) {
-                caller.await_transient_opens(&replaced).await;
-            }
         }
         let name = NewName::new(to.path.to_string().into(), to.folder, *replaces);
         if let By::Open(open) = by {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::{File, Keyed, Locks, OpenRecord, State};
 use crate::command::NfsOwner;
 use crate::id::{FileKey, NfsClient, NfsOwnerId};
+use crate::intent::Intent;
 use crate::limits::OPENS_BELOW_MAX;
 use crate::nfs3::{LockId, Process, is_deny_mode_name, is_machine};
 use crate::range::{ByteRange, LockOwner, RangeLock};
@@ -94,6 +95,12 @@ impl State {
     pub fn has_transient_opens(&self, file: &FileKey) -> bool {
         let has_own = self.file(file).is_some_and(|file| file.opens().iter().any(|open| file.is_transient(open)));
         has_own || self.opens_below(file, OPENS_BELOW_MAX).into_iter().flatten().any(|(file, open)| file.is_transient(open))
+    }
+
+    /// True if this change renames a folder with transient opens below it, at any depth.
+    #[doc(hidden)]
+    pub fn moves_transient_opens(&self, intent: &Intent) -> bool {
+        self.opens_moved_by(intent).into_iter().any(|(file, open)| file.is_transient(open))
     }
 
     /// True if a connected client may have writes to this file in its cache.

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lease::{FileKey, Folder, ForeignAccess, Operation, Rejection, State};
+use lease::{FileKey, Folder, ForeignAccess, Intent, Operation, Rejection, State};
 use tenure_boxed::boxed;
 
 use super::{FileType, Inode, OpenRequest};
@@ -101,29 +101,36 @@ impl Inode {
 }
 
 impl Caller<'_> {
-    /// Like [`await_transient_opens`](Self::await_transient_opens), but it also waits for opens that
-    /// this node's copy of the table does not show yet.
+    /// Waits a moment for the end of the transient opens that would make the table refuse a rename
+    /// or a link: those of the file that gives way, and those below a renamed folder.
     #[boxed]
-    pub(crate) async fn await_newest_transient_opens(&self, file: &FileKey) -> Result<()> {
-        if self.service.settings.has_nfs3(file.volume) {
-            self.service.read_table(|_| ()).await?;
-            self.await_transient_opens(file).await;
+    pub(crate) async fn await_transient_opens_in_way_of(&self, intent: &Intent) {
+        let replaced = intent.new_name().and_then(|name| name.replaces).map(|file| FileKey { file, ..intent.file.clone() });
+        if !self.service.settings.has_nfs3(intent.file.volume) || replaced.is_none() && !intent.is_folder {
+            return;
         }
-        Ok(())
+        // This node's copy of the table may lack an open that another node has just made.
+        if self.service.read_table(|_| ()).await.is_ok() {
+            let intent = intent.clone();
+            let is_replaced_open = move |state: &State| replaced.as_ref().is_some_and(|file| state.has_transient_opens(file));
+            self.await_end_of(move |state| is_replaced_open(state) || state.moves_transient_opens(&intent)).await;
+        }
     }
 
-    /// Waits a moment for the end of the transient opens of a file, or of those below a folder.
+    /// Waits a moment for the end of the transient opens of a file, or of those in a folder.
     /// False if the volume has no NFS 3 clients, or if they go on using the file.
     #[boxed]
     pub(crate) async fn await_transient_opens(&self, file: &FileKey) -> bool {
-        if !self.service.settings.has_nfs3(file.volume) {
-            return false;
-        }
+        let key = file.clone();
+        self.service.settings.has_nfs3(file.volume) && self.await_end_of(move |state| state.has_transient_opens(&key)).await
+    }
+
+    /// False if the table still has the transient opens after that moment.
+    async fn await_end_of(&self, has_opens: impl Fn(&State) -> bool + Clone + Send + 'static) -> bool {
         let begun = Instant::now();
         let cancel = self.request.cancellation.clone();
         while begun.elapsed() < TRANSIENT_OPEN_AWAITED && !cancel.is_cancelled() {
-            let file = file.clone();
-            match self.service.read_own_table(move |state| state.has_transient_opens(&file)).await {
+            match self.service.read_own_table(has_opens.clone()).await {
                 Ok(true) => tokio::time::sleep(LOOK_EVERY).await,
                 Ok(false) => return true,
                 // The table decides the request without this wait.
