@@ -2,6 +2,7 @@
 
 import os
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 from harness import mounts
@@ -48,9 +49,12 @@ def second_mounts_of_gluster() -> None:
         cluster.do("share", "add", "beside", "--path", cluster.root / "two/beside", "--mkdir")
 
 
-def a_hard_link_in_two_shares() -> None:
+def a_hard_link_in_two_shares(*, second_is_copy: bool) -> None:
     with administered() as cluster:
-        tops = [cluster.open_share(name) for name in ("first", "second")]
+        tops = [cluster.open_share("first"), cluster.root / "second"]
+        if second_is_copy:
+            run("cp", "-a", *tops)
+        cluster.open_share("second")
         first, second = Smb("alice", "first", cluster.host(1)), Smb("alice", "second", cluster.host(2))
         first.put("ledger", b"one")
         os.link(tops[0] / "ledger", tops[1] / "ledger")
@@ -115,7 +119,8 @@ def streams_of_a_file_that_returns() -> None:
 
 def checks() -> Checks:
     yield "bind mounts", bind_mounts
-    yield "a hard link in two shares", a_hard_link_in_two_shares
+    yield "a hard link in two shares", partial(a_hard_link_in_two_shares, second_is_copy=False)
+    yield "a hard link in a share and in its copy", partial(a_hard_link_in_two_shares, second_is_copy=True)
     yield "a counter that two shares lock", a_counter_that_two_shares_lock
     yield "the streams of a removed share", streams_of_a_removed_share
     yield "the streams of a file that returns to its share", streams_of_a_file_that_returns

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
-use lease::{FileId, FileKey, Folder, State, Subject};
+use lease::{FileId, FileKey, Folder, State, Subject, VolumeId};
 use storage::{Cluster, ClusterLock, Reach, Term, Threads};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -88,9 +88,9 @@ impl Cluster for NodeCluster {
         Ok(folders)
     }
 
-    fn is_in_use(&self, generation: u64, file: FileId) -> storage::Result<bool> {
+    fn is_in_use(&self, own: VolumeId, generation: u64, file: FileId) -> storage::Result<bool> {
         let service = self.service().ok_or(storage::Error::Unavailable)?;
-        let keys = keys_in_generation(&*self.shares()?, generation, file);
+        let keys = keys_in_generation(&*self.shares()?, own, generation, file);
         if keys.is_empty() {
             return Ok(false);
         }
@@ -99,13 +99,15 @@ impl Cluster for NodeCluster {
         answer.flatten().ok_or(storage::Error::Unavailable)
     }
 
-    fn keep_from_use(&self, generation: u64, file: FileId) -> storage::Result<Vec<Box<dyn ClusterLock>>> {
-        keys_in_generation(&*self.shares()?, generation, file).into_iter().map(|key| self.lock(key, false)).collect()
+    fn keep_from_use(&self, own: VolumeId, generation: u64, file: FileId) -> storage::Result<Vec<Box<dyn ClusterLock>>> {
+        keys_in_generation(&*self.shares()?, own, generation, file).into_iter().map(|key| self.lock(key, false)).collect()
     }
 }
 
-fn keys_in_generation(shares: &Shares, generation: u64, file: FileId) -> BTreeSet<FileKey> {
-    slots_of_generation(shares, generation).map(|slot| FileKey { volume: slot.config().volume, file, stream: None }).collect()
+/// The file's keys in the other volumes that may have had this generation.
+fn keys_in_generation(shares: &Shares, own: VolumeId, generation: u64, file: FileId) -> BTreeSet<FileKey> {
+    let volumes = slots_of_generation(shares, generation).map(|slot| slot.config().volume);
+    volumes.filter(|volume| *volume != own).map(|volume| FileKey { volume, file, stream: None }).collect()
 }
 
 /// The shares that have had this generation. It includes those that the node does not serve now,

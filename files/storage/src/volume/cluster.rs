@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::path::PathBuf;
 
-use lease::{FileId, FileKey, Folder, Incarnation, Subject};
+use lease::{FileId, FileKey, Folder, Incarnation, Subject, VolumeId};
 
 use crate::base::error::Result;
 
@@ -37,12 +37,13 @@ pub trait Cluster: Debug + Send + Sync {
     }
 
     /// True if clients have a file open or locked in a share that may have had this generation.
-    fn is_in_use(&self, _generation: u64, _file: FileId) -> Result<bool> {
+    /// The `own` volume does not count.
+    fn is_in_use(&self, _own: VolumeId, _generation: u64, _file: FileId) -> Result<bool> {
         Ok(false)
     }
 
     /// Blocks until no client has a file open in those shares, and keeps all clients out there.
-    fn keep_from_use(&self, _generation: u64, _file: FileId) -> Result<Vec<Box<dyn ClusterLock>>> {
+    fn keep_from_use(&self, _own: VolumeId, _generation: u64, _file: FileId) -> Result<Vec<Box<dyn ClusterLock>>> {
         Ok(Vec::new())
     }
 }

@@ -7,7 +7,7 @@
 //! | stored generation | stored inode | the file is | its id |
 //! | --- | --- | --- | --- |
 //! | the current one | its own | the same | stays |
-//! | an earlier one | any | restored | stays, for the first file that claims it |
+//! | an earlier one | any | restored | stays, for the first file that claims it. With its own inode, only once it is unused in other shares |
 //! | another share's | its own | moved or linked | is new, once [unused](super::other_share) there |
 //! | otherwise | | a copy | is new, and it gets copies of the streams, also from another share |
 
@@ -247,7 +247,9 @@ impl Volume {
         let old = found.stored;
         let origin = Origin { id: old.id, generation: old.generation };
         let is_of_other_share = !self.has_had(old.generation);
-        let is_moved = is_of_other_share && old.inode == inode && identity::file_type(facts) == FileType::RegularFile;
+        // An earlier generation can be the current one of the share from which this one was copied.
+        let is_moved =
+            old.generation != generations.current() && old.inode == inode && identity::file_type(facts) == FileType::RegularFile;
         if is_moved && self.is_in_use_at(&origin)? {
             self.fetch_from_other_share(file, facts, &origin, origin.read_only_id())?;
             return Ok(origin.read_only_id());

@@ -43,12 +43,12 @@ impl Volume {
     }
 
     pub(super) fn is_in_use_at(&self, origin: &Origin) -> Result<bool> {
-        self.cluster().map_or(Ok(false), |cluster| cluster.is_in_use(origin.generation, origin.id))
+        self.cluster().map_or(Ok(false), |cluster| cluster.is_in_use(self.id(), origin.generation, origin.id))
     }
 
     /// Keeps the other share's clients from opening a file while this share takes it over.
     pub(super) fn keep_from_use_at(&self, origin: &Origin) -> Result<Vec<Box<dyn ClusterLock>>> {
-        self.cluster().map_or(Ok(Vec::new()), |cluster| cluster.keep_from_use(origin.generation, origin.id))
+        self.cluster().map_or(Ok(Vec::new()), |cluster| cluster.keep_from_use(self.id(), origin.generation, origin.id))
     }
 
     /// The folders that may be the top of a file's former share. The host may have moved that whole
