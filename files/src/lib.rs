@@ -35,7 +35,7 @@ pub use self::base::error::{Error, Result};
 pub use self::base::notify::{Notification, Watch};
 pub use self::base::origin::{Departure, Origin};
 pub use self::base::rate::Rates;
-pub use self::base::settings::{LocksUnknown, ShareSource};
+pub use self::base::settings::{ShareSource, Unanswered};
 pub use self::base::terms::*;
 pub use self::base::traffic::{ClientOfShare, Fault, LATENCY_BOUNDS_MICROS, SessionTraffic, Traffic, TrafficTotals};
 pub use self::base::words::BadSearch;

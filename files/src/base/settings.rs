@@ -14,10 +14,10 @@ use storage::Reach;
 
 use crate::base::terms::Name;
 
-/// The cluster has not answered a question about the locks in a folder. The text says why.
+/// The cluster has not answered a node that wants to serve a share. The text says why.
 #[derive(Debug, thiserror::Error)]
-#[error("the node has yet to learn which locks clients hold in its folder: {0}")]
-pub struct LocksUnknown(pub String);
+#[error("the node needs an answer of its cluster first: {0}")]
+pub struct Unanswered(pub String);
 
 /// The part of a node that keeps its shares and users equal to the cluster's catalog.
 pub trait ShareSource: Debug + Send + Sync {
@@ -35,13 +35,16 @@ pub trait ShareSource: Debug + Send + Sync {
 
     /// Tells the cluster which folders a volume is about to serve, since a removed share may still
     /// have locks there. After an error the node must not serve them.
-    fn announce(&self, volume: VolumeId, reach: Arc<Reach>) -> BoxFuture<'_, Result<(), LocksUnknown>>;
+    fn announce(&self, volume: VolumeId, reach: Arc<Reach>) -> BoxFuture<'_, Result<(), Unanswered>>;
+
+    /// Like [`catch_up`](Self::catch_up), but it fails without a majority, and may be dropped at any time.
+    fn follow_newest(&self) -> BoxFuture<'_, Result<(), Unanswered>>;
 
     /// The volumes in which clients have files open or locked.
-    fn busy_volumes(&self) -> BoxFuture<'_, Result<BTreeSet<u64>, LocksUnknown>>;
+    fn busy_volumes(&self) -> BoxFuture<'_, Result<BTreeSet<u64>, Unanswered>>;
 
     /// Gives the catalog's shares of this volume new ids, so that their clients' handles become stale.
-    fn renumber(&self, volume: VolumeId) -> BoxFuture<'_, Result<(), LocksUnknown>>;
+    fn renumber(&self, volume: VolumeId) -> BoxFuture<'_, Result<(), Unanswered>>;
 
     /// A name for the node's cluster that a restore changes, and that can be part of a file name.
     /// Without one, the node does not look for other clusters on its storage.

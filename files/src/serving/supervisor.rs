@@ -351,7 +351,8 @@ impl Supervisor<'_> {
         let (journal, volume) = opened.await?;
         // A user of the host may have put a symbolic link into the path since the last look.
         let (opened, is_allowed) = (volume.clone(), self.check_folder().await?.is_ok());
-        if !is_allowed || !self.on_path(move |path| opened.is_at(path)).await? {
+        let identity = folder.identity;
+        if !is_allowed || !self.on_path(move |path| Ok(opened.is_at(path)? && look_at(path)?.0 == identity)).await? {
             return Err(storage::Error::NotFound);
         }
         self.check_write_cache(folder).await?;
@@ -399,6 +400,12 @@ impl Supervisor<'_> {
                 return Err(vec![refusal]);
             }
             self.announce(reach).await.map_err(|why| vec![why])?;
+            // Reading the claims would write into the mount point of a file system that is gone.
+            self.check_path(share).await?;
+            // An older share that has made this one compare again may have left the folder already.
+            if !folder.abilities.read_only && self.was_displaced().await.map_err(|error| unusable(share, error))? {
+                return Err(vec![other_volumes::BYPASSED.to_owned()]);
+            }
         }
         let members = self.shares.members().unwrap_or_default();
         if let Some(conflict) = self.id_conflict(true, &members) {

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::vacated::UNRIVALLED;
-use super::{Draft, Kind, Record, folder_of, key};
+use super::{Draft, Kind, Record, Refusal, folder_of, key};
 
 /// A former share whose files no other volume has served since it left.
 #[derive(Debug, Clone)]
@@ -119,17 +119,15 @@ impl Draft {
 
     /// Gives each share of a volume a new id, so that all handles of its clients become stale.
     /// `file_ids` are those of the shares in the node's own file.
-    pub fn renumber(&mut self, volume: u64, file_ids: impl Iterator<Item = u64>) {
-        let shares = self.all(Kind::Share);
+    pub fn renumber(&mut self, volume: u64, file_ids: impl Iterator<Item = u64>) -> Result<(), Refusal> {
+        let mut shares = self.all(Kind::Share);
+        shares.sort_by_key(|share| share.parsed::<u64>(key::ID));
         let mut ids = shares.iter().filter_map(|share| share.parsed(key::ID)).chain(file_ids).collect();
         let former_ids = self.former_ids();
-        let Some(outer) = shares.iter().find(|share| share.parsed(key::ID) == Some(volume)) else { return };
-        let new_volume = self.give_new_id(outer.clone(), &mut ids, &former_ids);
-        for mut inner in shares.into_iter().filter(|share| share.parsed("inside") == Some(volume)) {
-            let folder = inner.list("inside").last().cloned().unwrap_or_default();
-            inner.set_list("inside", vec![new_volume.to_string(), folder]);
-            self.give_new_id(inner, &mut ids, &former_ids);
+        for share in shares.into_iter().filter(|share| volume_of(share) == Some(volume)) {
+            self.give_new_id(share, &mut ids, &former_ids);
         }
+        self.nest_shares()
     }
 
     /// The ids that clients may still have in their handles, and that no new share may get.

@@ -197,14 +197,13 @@ impl Draft {
 
     /// Gives the share the next id that neither a present nor a former share has, and adds that to
     /// the present `ids`.
-    pub(super) fn give_new_id(&mut self, share: Record, ids: &mut BTreeSet<u64>, former_ids: &BTreeSet<u64>) -> u64 {
+    pub(super) fn give_new_id(&mut self, share: Record, ids: &mut BTreeSet<u64>, former_ids: &BTreeSet<u64>) {
         let is_free = |id: &u64| !ids.contains(id) && !former_ids.contains(id);
         let cluster = self.single(Kind::Cluster);
         let id = (cluster.parsed("next_share").unwrap_or(FIRST_ID)..u64::MAX).find(is_free).unwrap_or_default();
         ids.insert(id);
         self.put(cluster.with("next_share", id + 1));
         self.put(share.with(key::ID, id));
-        id
     }
 }
 

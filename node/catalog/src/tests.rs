@@ -324,11 +324,7 @@ fn a_volume_is_renumbered_once_with_the_shares_inside_it_and_its_old_export_stil
     let mut table = Table::after(&["share add a path=/srv/a", "share add b path=/srv/a/b", "share add c path=/srv/c"]);
     let export = table.export(true);
     for _ in 0..2 {
-        let renumber = |draft: &mut Draft| {
-            draft.renumber(1001, [1004].into_iter());
-            Ok(())
-        };
-        table.change(renumber).unwrap();
+        table.change(|draft| draft.renumber(1001, [1004].into_iter())).unwrap();
     }
     assert_eq!(["a", "b", "c"].map(|name| table.list(Kind::Share, name, "id").concat()), ["1005", "1006", "1003"]);
     assert_eq!(table.list(Kind::Share, "b", "inside"), ["1005", "/srv/a"]);

@@ -10,7 +10,8 @@ const VACATED_MAX: usize = 2048;
 
 /// A former share's record has this key until another volume may have served the share's files.
 pub(super) const UNRIVALLED: &str = "unrivalled";
-/// Below this rule level a node may serve a former share's files without removing that key.
+/// Below this rule level a node may serve a former share's files without removing
+/// [`UNRIVALLED`], so no record gets that key.
 const UNRIVALLED_SINCE: u32 = 28;
 
 impl Draft {
@@ -38,7 +39,8 @@ impl Draft {
             }
             let name = std::mem::replace(&mut share.name, path);
             share.kind = Kind::Vacated;
-            if rule_level >= UNRIVALLED_SINCE {
+            let is_renumbered = self.get(Kind::Share, &name).is_some_and(|now| now.text(key::PATH) == Some(&share.name));
+            if rule_level >= UNRIVALLED_SINCE && !is_renumbered {
                 share = share.with(UNRIVALLED, true);
             }
             self.put(share.with("name", name).with("time", now));

@@ -9,9 +9,9 @@ use storage::{Claims, Reach};
 
 use super::Supervisor;
 use crate::ShareSource;
-use crate::serving::overlaps;
+use crate::serving::{Slot, overlaps};
 
-const BYPASSED: &str = "another share has served its folder meanwhile, and has not seen the locks that its clients still hold";
+pub(super) const BYPASSED: &str = "another share has served its folder meanwhile, and has not seen the locks of its clients";
 
 impl Supervisor<'_> {
     /// Says so if an older share has files of this one. `reach` has all folders that its clients can get to.
@@ -25,41 +25,73 @@ impl Supervisor<'_> {
     /// clients would bypass. Call it before clients can use those folders.
     pub(super) async fn announce(&self, reach: Arc<Reach>) -> Result<(), String> {
         let Some(source) = self.shares.settings.source.get() else { return Ok(()) };
-        source.announce(self.slot.config().volume, reach).await.map_err(|unknown| unknown.to_string())
+        source.announce(self.slot.config().volume, reach).await.map_err(|unanswered| unanswered.to_string())
     }
 
-    /// Notes in the folder that this volume serves it. The inner error says why the volume must not.
-    pub(super) async fn take_over_folder(&self) -> storage::Result<Result<(), String>> {
-        let Some(source) = self.shares.settings.source.get() else { return Ok(Ok(())) };
+    /// True if another volume has served the folder since this one began to.
+    pub(super) async fn was_displaced(&self) -> storage::Result<bool> {
+        Ok(self.claims().await?.is_some_and(|claims| claims.was_displaced(self.slot.config().volume)))
+    }
+
+    /// None if the disk has no room for the folder of claims. The node serves such a share, so that
+    /// clients can delete files.
+    async fn claims(&self) -> storage::Result<Option<Claims>> {
+        match self.on_path(Claims::of).await {
+            Err(storage::Error::DiskFull) => Ok(None),
+            claims => claims.map(Some),
+        }
+    }
+
+    /// Notes in the folder that this volume serves it. Returns why the volume must not do so yet.
+    pub(super) async fn note_volume_in_folder(&self, reach: &Arc<Reach>) -> storage::Result<Option<String>> {
+        let Some(source) = self.shares.settings.source.get() else { return Ok(None) };
+        let Some(mut claims) = self.claims().await? else { return Ok(None) };
         let volume = self.slot.config().volume;
-        let mut claims = match self.on_path(Claims::of).await {
-            // No volume has been noted, and clients have to be able to make room.
-            Err(storage::Error::DiskFull) => return Ok(Ok(())),
-            claims => claims?,
-        };
-        if claims.other_volumes(volume).next().is_some() {
-            // A node that lacks a change could displace the share that has replaced this one.
-            source.catch_up().await;
-            if self.slot.registration.removed.is_cancelled() {
-                return Err(storage::Error::NotFound);
+        for other in claims.other_volumes(volume) {
+            if let Some(why) = self.reason_not_to_displace(other, reach, source.as_ref()).await? {
+                return Ok(Some(why));
             }
         }
-        if claims.has_displaced(volume) {
+        if claims.was_displaced(volume) {
             let is_busy = match source.busy_volumes().await {
                 Ok(busy) => busy.contains(&volume.get()),
-                Err(unknown) => return Ok(Err(unknown.to_string())),
+                Err(unanswered) => return Ok(Some(unanswered.to_string())),
             };
-            // Another node may have found the volume idle and begun to serve it, so that its opens are new.
-            claims = self.on_path(Claims::of).await?;
-            if is_busy && claims.has_displaced(volume) {
-                return Ok(Err(self.end_bypassed_locks(source.as_ref()).await));
+            // Read again: another node may have cleared the mark and begun to serve. Then the opens are new.
+            if is_busy && self.was_displaced().await? {
+                return Ok(Some(self.end_bypassed_locks(source.as_ref()).await));
             }
         }
-        self.on_file_system(move || claims.note_volume(volume)).await.map(Ok)
+        self.on_file_system(move || claims.note_volume(volume)).await.map(|()| None)
     }
 
-    /// Has the share get a new id, which is the only way to tell NFS 3 clients. Returns why the node
-    /// does not serve it under its present one.
+    /// Says so if the folder may still belong to the `other` volume, as which it was last served.
+    async fn reason_not_to_displace(
+        &self,
+        other: u64,
+        reach: &Arc<Reach>,
+        source: &dyn ShareSource,
+    ) -> storage::Result<Option<String>> {
+        // This share may have been removed or renumbered, and the other be its successor.
+        if let Err(unanswered) = source.follow_newest().await {
+            return Ok(Some(unanswered.to_string()));
+        }
+        if self.slot.registration.removed.is_cancelled() {
+            return Err(storage::Error::NotFound);
+        }
+        // After its start the node may look at this share before the other.
+        let is_unseen = |slot: &Arc<Slot>| slot.reach.lock().is_none() && slot.state.borrow().undecided;
+        if let Some(slot) = self.shares.with_id(other).filter(is_unseen) {
+            return Ok(Some(format!(
+                "the node has yet to look at share '{}', which has last served this folder",
+                slot.config().name
+            )));
+        }
+        self.overlap(reach).await
+    }
+
+    /// Asks for a new id, because only a stale handle tells an NFS 3 client that its lock is gone.
+    /// Returns why the node does not serve the share under its present id.
     async fn end_bypassed_locks(&self, source: &dyn ShareSource) -> String {
         let config = self.slot.config();
         if !config.of_catalog {
@@ -68,7 +100,7 @@ impl Supervisor<'_> {
         tracing::warn!(share = config.name, "the share gets a new id, and its NFS clients have to mount again: {BYPASSED}");
         match source.renumber(config.volume).await {
             Ok(()) => format!("it gets a new id, because {BYPASSED}"),
-            Err(unknown) => unknown.to_string(),
+            Err(unanswered) => unanswered.to_string(),
         }
     }
 }

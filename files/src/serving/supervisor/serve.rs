@@ -37,12 +37,12 @@ impl Supervisor<'_> {
         if !self.claim(&folder).await? {
             return Ok(None);
         }
-        if let Err(why) = self.announce(reach).await {
+        if let Err(why) = self.announce(Arc::clone(&reach)).await {
             self.report_waiting(why);
             return Ok(None);
         }
-        if let Err(why) = self.take_over_folder().await? {
-            self.report(State { established: true, problems: vec![why], ..State::default() });
+        if let Some(why) = self.note_volume_in_folder(&reach).await? {
+            self.report_waiting(why);
             return Ok(None);
         }
         let share = self.open(&folder).await?;

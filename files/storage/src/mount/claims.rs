@@ -20,7 +20,7 @@ use super::Mount;
 use super::entries::look_up_again;
 use super::folder::{open_directory, open_root, remove_if_there, sync_folder, texts_of};
 use super::hidden_folder::{self, HIDDEN};
-use crate::base::error::{Error, Result};
+use crate::base::error::{Error, Result, if_found};
 use crate::base::identity;
 use crate::base::name::Name;
 use crate::base::sys::{self, AtFlags, CWD, StatxFlags};
@@ -114,7 +114,7 @@ impl Claims {
     }
 
     /// True if the folder has been served as this volume, and afterwards as another.
-    pub fn has_displaced(&self, volume: VolumeId) -> bool {
+    pub fn was_displaced(&self, volume: VolumeId) -> bool {
         self.names.contains(&format!("{DISPLACED_PREFIX}{}", volume.get()))
     }
 
@@ -128,10 +128,13 @@ impl Claims {
     pub fn note_volume(&mut self, volume: VolumeId) -> Result<()> {
         let own = volume.get();
         for other in Vec::from_iter(self.other_volumes(volume)) {
-            self.add_file(&format!("{DISPLACED_PREFIX}{other}"))?;
-            self.remove_file(&format!("{VOLUME_PREFIX}{other}"))?;
+            let name = format!("{VOLUME_PREFIX}{other}");
+            look_up_again(&self.folder, &Name::exact(name.as_bytes())?);
+            // A rename needs no room on a full disk. The file is gone if another node was quicker.
+            if_found(sys::renameat(&self.folder, name, &self.folder, format!("{DISPLACED_PREFIX}{other}")).map_err(Error::from))?;
+            sync_folder(&self.folder)?;
         }
-        if self.has_displaced(volume) {
+        if self.was_displaced(volume) {
             self.remove_file(&format!("{DISPLACED_PREFIX}{own}"))?;
         }
         let name = format!("{VOLUME_PREFIX}{own}");

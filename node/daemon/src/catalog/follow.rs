@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use files::{LocksUnknown, ShareSource, ShareSpec};
+use files::{ShareSource, ShareSpec, Unanswered};
 use futures::TryFutureExt as _;
 use futures::future::{BoxFuture, join_all};
 use lease::{Catalog, VolumeId, case};
@@ -42,8 +42,8 @@ pub(crate) fn file_specs(config: &Config) -> Vec<ShareSpec> {
 pub(super) struct Source(pub(super) Arc<CatalogNode>);
 
 #[expect(clippy::needless_pass_by_value, reason = "it is an argument of map_err")]
-fn locks_unknown(status: Status) -> LocksUnknown {
-    LocksUnknown(status.message().to_owned())
+fn unanswered(status: Status) -> Unanswered {
+    Unanswered(status.message().to_owned())
 }
 
 impl ShareSource for Source {
@@ -75,16 +75,20 @@ impl ShareSource for Source {
         Ok(())
     }
 
-    fn announce(&self, volume: VolumeId, reach: Arc<Reach>) -> BoxFuture<'_, Result<(), LocksUnknown>> {
-        Box::pin(self.0.note_rivals(volume.get(), reach).map_err(locks_unknown))
+    fn announce(&self, volume: VolumeId, reach: Arc<Reach>) -> BoxFuture<'_, Result<(), Unanswered>> {
+        Box::pin(self.0.note_rivals(volume.get(), reach).map_err(unanswered))
     }
 
-    fn busy_volumes(&self) -> BoxFuture<'_, Result<BTreeSet<u64>, LocksUnknown>> {
-        Box::pin(self.0.busy_volumes().map_err(locks_unknown))
+    fn follow_newest(&self) -> BoxFuture<'_, Result<(), Unanswered>> {
+        Box::pin(self.0.follow_newest().map_err(unanswered))
     }
 
-    fn renumber(&self, volume: VolumeId) -> BoxFuture<'_, Result<(), LocksUnknown>> {
-        Box::pin(self.0.renumber(volume.get()).map_err(locks_unknown))
+    fn busy_volumes(&self) -> BoxFuture<'_, Result<BTreeSet<u64>, Unanswered>> {
+        Box::pin(self.0.busy_volumes().map_err(unanswered))
+    }
+
+    fn renumber(&self, volume: VolumeId) -> BoxFuture<'_, Result<(), Unanswered>> {
+        Box::pin(self.0.renumber(volume.get()).map_err(unanswered))
     }
 
     fn cluster(&self) -> Option<String> {

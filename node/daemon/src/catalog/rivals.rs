@@ -29,10 +29,10 @@ impl CatalogNode {
 
     /// Gives the shares of a volume new ids, unless another node has done so.
     pub(super) async fn renumber(&self, volume: u64) -> Result<(), Status> {
-        let prepare = |mut draft: Draft| {
-            draft.renumber(volume, self.file_shares().iter().filter_map(|share| share.parsed(key::ID)));
+        let prepare = |mut draft: Draft| async move {
+            draft.renumber(volume, self.file_shares().iter().filter_map(|share| share.parsed(key::ID)))?;
             draft.note_vacated_folders(identity::domain::now(), self.coordinator.progress().borrow().rule_level);
-            std::future::ready(Ok((draft, ())))
+            Ok((draft, ()))
         };
         self.transact(rand::random(), prepare).await.map(drop)
     }
