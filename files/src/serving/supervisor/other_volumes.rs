@@ -8,7 +8,7 @@ use std::sync::Arc;
 use storage::{Claims, Reach};
 
 use super::Supervisor;
-use crate::ShareSource;
+use crate::base::settings::ShareSource;
 use crate::serving::{Slot, overlaps};
 
 pub(super) const BYPASSED: &str = "another share has served its folder meanwhile, and has not seen the locks of its clients";

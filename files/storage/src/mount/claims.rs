@@ -127,7 +127,7 @@ impl Claims {
     /// Notes that the folder is served as this volume from now on.
     pub fn note_volume(&mut self, volume: VolumeId) -> Result<()> {
         let own = volume.get();
-        for other in Vec::from_iter(self.other_volumes(volume)) {
+        for other in self.other_volumes(volume) {
             let name = format!("{VOLUME_PREFIX}{other}");
             look_up_again(&self.folder, &Name::exact(name.as_bytes())?);
             // A rename needs no room on a full disk. The file is gone if another node was quicker.
