@@ -19,7 +19,7 @@ impl Draft {
     pub fn note_vacated_folders(&mut self, now: u64, rule_level: u32) {
         let leaving = self.changed().filter_map(|(before, after)| {
             let stays = |before: &Record| {
-                after.is_some_and(|after| [key::PATH, key::ID].iter().all(|key| after.text(*key) == before.text(*key)))
+                after.is_some_and(|after| [key::PATH, key::ID].iter().all(|key| after.text(key) == before.text(key)))
             };
             before.filter(|before| before.kind == Kind::Share && !stays(before))
         });
