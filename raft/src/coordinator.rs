@@ -66,6 +66,7 @@ struct Inner {
     machine: MachineHandle,
     router: Router,
     proposer: Proposer,
+    reader: Reader,
     commits: Arc<Times>,
     leadership: watch::Receiver<Leadership>,
     leader: watch::Receiver<Option<(NodeId, Member)>>,
@@ -342,17 +343,6 @@ impl Coordinator {
 
     fn operator(&self) -> Operator<'_> {
         Operator { proposer: &self.inner.proposer, leadership: &self.inner.leadership, timeout: self.inner.config.request_timeout }
-    }
-
-    fn reader(&self) -> Reader<'_> {
-        Reader {
-            raft: &self.inner.raft,
-            machine: &self.inner.machine,
-            transport: &*self.inner.transport,
-            leadership: &self.inner.leadership,
-            call_timeout: self.inner.config.election_timeout_max,
-            timeout: self.inner.config.request_timeout,
-        }
     }
 }
 

@@ -1,11 +1,17 @@
 //! Reading the table so that everything answered before is seen.
+//!
+//! A node has one question to the leader under way, and all reads that began before it share its
+//! answer. With a question for each read, a busy leader would answer none in time, and the repeated
+//! questions would keep it busy.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use tokio::sync::watch;
-use tokio::time::Instant;
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, timeout_at};
 
 use crate::codec::peer::{PeerMessage, ReadIndexRecord};
 use crate::error::{PeerError, TransportError, Unavailable};
@@ -17,45 +23,55 @@ use crate::transport::{Transport, Verb};
 /// The pause before the leader is asked again.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// What a read needs.
-pub(crate) struct Reader<'a> {
-    pub(crate) raft: &'a Raft,
-    pub(crate) machine: &'a MachineHandle,
-    pub(crate) transport: &'a dyn Transport,
-    pub(crate) leadership: &'a watch::Receiver<Leadership>,
-    /// How long the leader may take to answer.
-    pub(crate) call_timeout: Duration,
-    /// How long the whole may take.
-    pub(crate) timeout: Duration,
+/// The reads' side of the questions.
+pub(crate) struct Reader {
+    questions: Arc<Questions>,
+    answers: watch::Receiver<Answer>,
 }
 
-impl Reader<'_> {
-    /// Waits until this node has applied everything that was answered anywhere before the call. Asks the leader, and asks again when
-    /// there is a new one.
-    pub(crate) fn catch_up(&self) -> BoxFuture<'_, Result<(), Unavailable>> {
+/// Asks the leader for the index up to which a read has to wait.
+pub(crate) struct Asker {
+    pub(crate) raft: Raft,
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) leadership: watch::Receiver<Leadership>,
+    /// How long the leader may take to answer.
+    pub(crate) call_timeout: Duration,
+}
+
+#[derive(Default)]
+struct Questions {
+    /// The number of the last question that has begun.
+    begun: AtomicU64,
+    wanted: Notify,
+}
+
+#[derive(Clone)]
+struct Answer {
+    question: u64,
+    index: Result<u64, Unavailable>,
+}
+
+/// A reader, and the task that asks for it. Reads fail once the task is dropped.
+pub(crate) fn reader(asker: Asker) -> (Reader, impl Future<Output = ()> + Send + 'static) {
+    let questions = Arc::<Questions>::default();
+    let (sender, answers) = watch::channel(Answer { question: 0, index: Err(Unavailable::NoLeader) });
+    (Reader { questions: Arc::clone(&questions), answers }, asker.run(questions, sender))
+}
+
+impl Reader {
+    /// Waits until this node has applied everything that was answered anywhere before the call.
+    pub(crate) fn catch_up<'a>(&'a self, machine: &'a MachineHandle, within: Duration) -> BoxFuture<'a, Result<(), Unavailable>> {
         async move {
-            let deadline = Instant::now() + self.timeout;
+            let deadline = Instant::now() + within;
             let mut why = Unavailable::NoLeader;
             loop {
-                match tokio::time::timeout_at(deadline, self.index()).await {
+                match timeout_at(deadline, self.index()).await {
                     Ok(Ok(index)) => {
-                        return match tokio::time::timeout_at(deadline, self.machine.applied(index)).await {
-                            Ok(result) => result,
-                            Err(_) => Err(Unavailable::NoQuorum),
-                        };
+                        return timeout_at(deadline, machine.applied(index)).await.unwrap_or(Err(Unavailable::NoQuorum));
                     }
                     Ok(Err(Unavailable::Stopping)) => return Err(Unavailable::Stopping),
                     Ok(Err(error)) => why = error,
                     Err(_) => return Err(why),
-                }
-                let mut leadership = self.leadership.clone();
-                leadership.mark_unchanged();
-                tokio::select! {
-                    changed = leadership.changed() => if changed.is_err() { return Err(Unavailable::Stopping) },
-                    () = tokio::time::sleep(PAUSE) => {}
-                }
-                if Instant::now() >= deadline {
-                    return Err(why);
                 }
             }
         }
@@ -63,9 +79,39 @@ impl Reader<'_> {
     }
 
     async fn index(&self) -> Result<u64, Unavailable> {
-        let leadership = self.leadership.borrow().clone();
+        // A question that is under way may get an index from before this read.
+        let too_early = self.questions.begun.load(Ordering::SeqCst);
+        self.questions.wanted.notify_one();
+        let mut answers = self.answers.clone();
+        let answer = answers.wait_for(|answer| answer.question > too_early).await;
+        answer.map_err(|_| Unavailable::Stopping)?.index.clone()
+    }
+}
+
+impl Asker {
+    async fn run(self, questions: Arc<Questions>, answers: watch::Sender<Answer>) {
+        let mut changes = self.leadership.clone();
+        loop {
+            questions.wanted.notified().await;
+            let question = questions.begun.fetch_add(1, Ordering::SeqCst) + 1;
+            let leadership = changes.borrow_and_update().clone();
+            let index = tokio::select! {
+                biased;
+                index = self.ask(&leadership) => index,
+                // The former leader may never answer, and must not hold up the next question.
+                Ok(()) = changes.changed() => Err(Unavailable::NoLeader),
+            };
+            let has_failed = index.is_err();
+            answers.send_replace(Answer { question, index });
+            if has_failed {
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+    }
+
+    async fn ask(&self, leadership: &Leadership) -> Result<u64, Unavailable> {
         if leadership.mine.is_some() {
-            return read_index(self.raft, self.leadership).await.map_err(|error| from_peer(&error));
+            return read_index(&self.raft, &self.leadership).await.map_err(|error| from_peer(&error));
         }
         let Some((leader, member)) = leadership.other() else { return Err(Unavailable::NoLeader) };
         let call = self.transport.call(*leader, member, Verb::ReadIndex, bytes::Bytes::new(), self.call_timeout);

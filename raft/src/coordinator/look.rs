@@ -3,7 +3,7 @@
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
-use super::Coordinator;
+use super::{Coordinator, Inner};
 use crate::error::Unavailable;
 use crate::store::SnapshotFile;
 
@@ -40,7 +40,8 @@ impl Coordinator {
 
     /// Waits until a read is as fresh as it has to be.
     async fn caught_up(&self, consistency: Consistency) -> Result<(), Unavailable> {
-        if consistency == Consistency::Linearizable { self.reader().catch_up().await } else { Ok(()) }
+        let Inner { reader, machine, config, .. } = &*self.inner;
+        if consistency == Consistency::Linearizable { reader.catch_up(machine, config.request_timeout).await } else { Ok(()) }
     }
 
     /// Takes a snapshot of the table, to be sent elsewhere. It is written by what is returned, which may take a while.

@@ -23,6 +23,7 @@ use crate::membership::finish_changes;
 use crate::network::Links;
 use crate::peer::PeerEndpoint;
 use crate::proposer::{Proposer, Terms, proposer};
+use crate::read::{Asker, Reader, reader};
 use crate::router::{Router, Routing, router};
 use crate::rules::Rules;
 use crate::storage::Store;
@@ -78,6 +79,8 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
     tasks.spawn(proposing);
     let (router, routing) = parts.router(Arc::clone(&transport), proposer.clone());
     tasks.spawn(routing);
+    let (reader, asking) = parts.reader(Arc::clone(&transport));
+    tasks.spawn(stop.clone().run_until_cancelled_owned(asking));
     tasks.spawn(parts.watchdog(&log, &fatal).run(stop.clone()));
     tasks.spawn(watch_end(raft.clone(), fatal.clone(), stop.clone()));
     tasks.spawn(stop.clone().run_until_cancelled_owned(finish_changes(raft.clone(), leadership.clone())));
@@ -94,6 +97,7 @@ pub(super) async fn start(host: Host, config: Config, store: Store, transport: A
         machine,
         router,
         proposer,
+        reader,
         commits,
         leadership,
         leader,
@@ -143,6 +147,11 @@ impl Parts<'_> {
         };
         let waiters = self.machine.waiters().clone();
         router(routing, transport, proposer, waiters, self.leadership.clone(), self.stop.clone())
+    }
+
+    fn reader(&self, transport: Arc<dyn Transport>) -> (Reader, impl Future<Output = ()> + Send + use<>) {
+        let call_timeout = silence_max(self.config);
+        reader(Asker { raft: self.raft.clone(), transport, leadership: self.leadership.clone(), call_timeout })
     }
 
     fn rules(&self, transport: Arc<dyn Transport>) -> Rules {

@@ -11,6 +11,7 @@ mod failover;
 mod grants;
 mod hanging_disk;
 mod membership;
+mod reads;
 mod restarts;
 mod settings;
 mod snapshots;
