@@ -37,13 +37,14 @@ pub trait ShareSource: Debug + Send + Sync {
     /// have locks there. After an error the node must not serve them.
     fn announce(&self, volume: VolumeId, reach: Arc<Reach>) -> BoxFuture<'_, Result<(), Unanswered>>;
 
-    /// Like [`catch_up`](Self::catch_up), but it fails without a majority, and may be dropped at any time.
+    /// Waits as [`catch_up`](Self::catch_up) does, but fails without a majority. The caller may
+    /// drop the future at any time.
     fn follow_newest(&self) -> BoxFuture<'_, Result<(), Unanswered>>;
 
     /// The volumes in which clients have files open or locked.
     fn busy_volumes(&self) -> BoxFuture<'_, Result<BTreeSet<u64>, Unanswered>>;
 
-    /// Gives the catalog's shares of this volume new ids, so that their clients' handles become stale.
+    /// Gives the shares of this volume new ids, so that their clients' handles become stale.
     fn renumber(&self, volume: VolumeId) -> BoxFuture<'_, Result<(), Unanswered>>;
 
     /// A name for the node's cluster that a restore changes, and that can be part of a file name.

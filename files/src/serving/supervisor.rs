@@ -257,8 +257,8 @@ impl Supervisor<'_> {
             (false, _) => "its file system is mounted read-only, or is a snapshot; set read_only = true, or make it writable",
             (true, History::Empty) => "its folder is empty and read-only; is the file system mounted?",
             (true, History::Unserved | History::Unprobed | History::Probed) => {
-                if let Err(why) = self.announce(reach).await {
-                    self.report_waiting(why);
+                if let Err(unanswered) = self.announce(reach).await {
+                    self.report_waiting(unanswered.to_string());
                     return Ok(None);
                 }
                 let folder = Folder::new(identity, history, self.on_path(Abilities::of).await?);
@@ -395,11 +395,12 @@ impl Supervisor<'_> {
             reach => reach.is_some(),
         };
         if !is_compared {
-            let reach = Arc::new(self.on_path(Reach::of).await.map_err(|error| unusable(share, error))?);
+            let reach = self.on_path(Reach::of).await.map_err(|error| unusable(share, error))?;
+            let reach = Arc::new(reach);
             if let Some(refusal) = self.overlap(&reach).await.map_err(|error| unusable(share, error))? {
                 return Err(vec![refusal]);
             }
-            self.announce(reach).await.map_err(|why| vec![why])?;
+            self.announce(reach).await.map_err(|unanswered| vec![unanswered.to_string()])?;
             // Reading the claims would write into the mount point of a file system that is gone.
             self.check_path(share).await?;
             // An older share that has made this one compare again may have left the folder already.

@@ -1,20 +1,22 @@
 //! Guards the locks of a folder's files, which stop only clients of the same volume.
 //!
 //! A node serves no two volumes that overlap. It also keeps clients from going on under their locks
-//! after another volume has had the folder, as when root has pointed a share's path elsewhere and back.
+//! after another volume has had the folder, as when root has pointed a share's path elsewhere and
+//! back.
 
 use std::sync::Arc;
 
 use storage::{Claims, Reach};
 
 use super::Supervisor;
-use crate::base::settings::ShareSource;
+use crate::base::settings::{ShareSource, Unanswered};
 use crate::serving::{Slot, overlaps};
 
 pub(super) const BYPASSED: &str = "another share has served its folder meanwhile, and has not seen the locks of its clients";
 
 impl Supervisor<'_> {
-    /// Says so if an older share has files of this one. `reach` has all folders that its clients can get to.
+    /// Returns a refusal if an older share has files of this one. `reach` has all folders that this
+    /// share's clients can get to.
     pub(super) async fn overlap(&self, reach: &Arc<Reach>) -> storage::Result<Option<String>> {
         *self.slot.reach.lock() = Some(Arc::clone(reach));
         let (id, reach, others) = (self.slot.config().share, Arc::clone(reach), self.shares.reaches());
@@ -23,9 +25,9 @@ impl Supervisor<'_> {
 
     /// Has the cluster compare this share's folders with those of removed shares, whose locks its
     /// clients would bypass. Call it before clients can use those folders.
-    pub(super) async fn announce(&self, reach: Arc<Reach>) -> Result<(), String> {
+    pub(super) async fn announce(&self, reach: Arc<Reach>) -> Result<(), Unanswered> {
         let Some(source) = self.shares.settings.source.get() else { return Ok(()) };
-        source.announce(self.slot.config().volume, reach).await.map_err(|unanswered| unanswered.to_string())
+        source.announce(self.slot.config().volume, reach).await
     }
 
     /// True if another volume has served the folder since this one began to.
@@ -57,7 +59,8 @@ impl Supervisor<'_> {
                 Ok(busy) => busy.contains(&volume.get()),
                 Err(unanswered) => return Ok(Some(unanswered.to_string())),
             };
-            // Read again: another node may have cleared the mark and begun to serve. Then the opens are new.
+            // The node reads the mark again, because another node may have cleared it and begun to
+            // serve. The opens are then new ones.
             if is_busy && self.was_displaced().await? {
                 return Ok(Some(self.end_bypassed_locks(source.as_ref()).await));
             }
@@ -65,7 +68,7 @@ impl Supervisor<'_> {
         self.on_file_system(move || claims.note_volume(volume)).await.map(|()| None)
     }
 
-    /// Says so if the folder may still belong to the `other` volume, as which it was last served.
+    /// Returns a refusal if the `other` volume, which has last served the folder, may still use it.
     async fn reason_not_to_displace(
         &self,
         other: u64,

@@ -37,8 +37,8 @@ impl Supervisor<'_> {
         if !self.claim(&folder).await? {
             return Ok(None);
         }
-        if let Err(why) = self.announce(Arc::clone(&reach)).await {
-            self.report_waiting(why);
+        if let Err(unanswered) = self.announce(Arc::clone(&reach)).await {
+            self.report_waiting(unanswered.to_string());
             return Ok(None);
         }
         if let Some(why) = self.note_volume_in_folder(&reach).await? {
