@@ -1,8 +1,8 @@
 //! Reading the table so that everything answered before is seen.
 //!
-//! A node has one question to the leader under way, and all reads that began before it share its
-//! answer. With a question for each read, a busy leader would answer none in time, and the repeated
-//! questions would keep it busy.
+//! A node has at most one question (a `ReadIndex` call) to the leader under way, and all reads that
+//! began before it share its answer. With a question for each read, a busy leader would answer none
+//! in time, and the repeated questions would keep it busy.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,7 +23,7 @@ use crate::transport::{Transport, Verb};
 /// The pause before the leader is asked again.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// The reads' side of the questions.
+/// Lets reads wait for the answers that the [`Asker`] gets.
 pub(crate) struct Reader {
     questions: Arc<Questions>,
     answers: watch::Receiver<Answer>,
@@ -38,14 +38,16 @@ pub(crate) struct Asker {
     pub(crate) call_timeout: Duration,
 }
 
+/// What the reader and the asker share.
 #[derive(Default)]
 struct Questions {
     /// The number of the last question that has begun.
     begun: AtomicU64,
+    /// A read needs a further question.
     wanted: Notify,
 }
 
-#[derive(Clone)]
+/// The outcome of the question with this number.
 struct Answer {
     question: u64,
     index: Result<u64, Unavailable>,
@@ -80,10 +82,10 @@ impl Reader {
 
     async fn index(&self) -> Result<u64, Unavailable> {
         // A question that is under way may get an index from before this read.
-        let too_early = self.questions.begun.load(Ordering::SeqCst);
+        let last_begun = self.questions.begun.load(Ordering::SeqCst);
         self.questions.wanted.notify_one();
         let mut answers = self.answers.clone();
-        let answer = answers.wait_for(|answer| answer.question > too_early).await;
+        let answer = answers.wait_for(|answer| answer.question > last_begun).await;
         answer.map_err(|_| Unavailable::Stopping)?.index.clone()
     }
 }

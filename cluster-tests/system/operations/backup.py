@@ -4,6 +4,7 @@ import base64
 import gzip
 import os
 import shutil
+import stat
 from pathlib import Path
 
 from harness.client import ALL
@@ -181,6 +182,44 @@ def check_no_copy_without_attributes_opens_a_file() -> None:
         run(*RSYNC, f"{whole}/", top)
         cluster.settle(1)
         assert_private(cluster, 1)
+
+
+def check_files_that_come_back_without_their_acls_stay_closed() -> None:
+    """No .tenure reveals these copies, so only the modes can."""
+
+    def assert_closed(share: str, above: str) -> None:
+        bob = Smb("bob", share)
+        equal([outcome(bob.get, above + name) for name in ("private", "team\\older", "team\\newer", "public")], [DENIED, DENIED, DENIED, "OK"])
+
+    with Cluster(user=AS_ROOT) as cluster:
+        cluster.form()
+        top = share_with_private_file(cluster)
+        alice = Smb("alice", "data")
+        alice.put("public")
+        alice.make_folder("team")
+        alice.put("team\\older")
+        with alice.opened("team", MAY_SET_LIST) as team:
+            alice.set_list(team, (unix_user(UIDS["alice"]), ALL))
+        alice.put("team\\newer")
+        copy = (*PLAIN_RSYNC, "--exclude=.tenure", f"{top}/")
+
+        run(*copy, alone := cluster.root / "alone")
+        cluster.do("share", "add", "alone", "--path", alone)
+        assert_closed("alone", "")
+        for name in ("private", "team/older"):
+            has(cluster.ask("share", "why", "--user", "bob", f"alone/{name}"), "has lost the ACL")
+
+        # An older node leaves no marks. The scan adds them.
+        run("chmod", "-R", "-t", top)
+        cluster.do("share", "space", "data", "--scan")
+        until("the scan has marked the ACLs", lambda: all((top / name).stat().st_mode & stat.S_ISVTX for name in ("private", "team", "team/newer")))
+        run(*copy, top / "restored")
+        run("chmod", "-R", "g+rX", top / "restored")
+        assert_closed("data", "restored\\")
+
+        # The manual's way to accept the loss of the ACLs.
+        run("chmod", "-R", "-t", top / "restored")
+        until("the copy is open", lambda: outcome(Smb("bob", "data").get, "restored\\team\\newer") == "OK")
 
 
 def check_a_copy_without_attributes_stops_the_share_that_it_is_unpacked_over() -> None:

@@ -91,7 +91,7 @@ impl Count {
         let top_names = path.names().get(self.top_names.clone());
         let mut sum = Sum::default();
         while let Some(entry) = left.pop() {
-            if let Some((stat, owner)) = folder.stat_and_owner(&entry.name)? {
+            if let Some((stat, owner)) = folder.scan_file(&entry.name)? {
                 // Each of several hard links gets its part of the file.
                 let bytes = stat.size / u64::from(stat.links.max(1));
                 add(&mut self.owners, sid_of(&owner), || None, (bytes, 1));
@@ -111,6 +111,7 @@ impl Count {
 
     /// Lists a folder, and returns its files.
     fn enter(&mut self, path: &SmbPath, folder: &TreeFolder<'_>) -> storage::Result<Vec<TreeEntry>> {
+        folder.mark_acl()?;
         let mut entries = folder.entries()?;
         self.walk.enter(path, &entries, |_| true);
         if path.names().len() > self.top_names.start && self.limited_folders.len() < ROWS_MAX && folder.has_own_quota()? {

@@ -150,7 +150,8 @@ impl Parts<'_> {
     }
 
     fn reader(&self, transport: Arc<dyn Transport>) -> (Reader, impl Future<Output = ()> + Send + use<>) {
-        let call_timeout = silence_max(self.config);
+        // A read has to have time for a second question, if the first is lost.
+        let call_timeout = silence_max(self.config).min(self.config.request_timeout / 2);
         reader(Asker { raft: self.raft.clone(), transport, leadership: self.leadership.clone(), call_timeout })
     }
 

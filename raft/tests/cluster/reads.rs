@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use futures::future::try_join_all;
+use futures::future::{try_join, try_join_all};
 use raft::testing::TestCluster;
 use raft::{Consistency, Verb};
+use tokio::time::Instant;
 
 /// The time that a message takes in each direction.
 const DELAY: Duration = Duration::from_millis(10);
@@ -27,11 +28,12 @@ async fn a_read_takes_no_answer_to_a_question_that_began_before_it() {
     let follower = cluster.node(cluster.follower().await);
     cluster.agree().await;
     cluster.network.delay(DELAY);
-    let before = cluster.network.calls(Verb::ReadIndex);
-    let read_after = async |pause| {
+    let duration_after = async |pause| {
         tokio::time::sleep(pause).await;
-        follower.read(Consistency::Linearizable, |_| ()).await
+        let begun = Instant::now();
+        follower.read(Consistency::Linearizable, |_| ()).await.map(|()| begun.elapsed())
     };
-    try_join_all([Duration::ZERO, DELAY * 2].map(read_after)).await.unwrap();
-    assert_eq!(cluster.network.calls(Verb::ReadIndex) - before, 2);
+    let (_, later) = try_join(duration_after(Duration::ZERO), duration_after(DELAY * 3)).await.unwrap();
+    // A question and its answer take four delays, with the leader's heartbeats in between.
+    assert!(later >= DELAY * 4, "the later read took only {later:?}");
 }

@@ -1,8 +1,10 @@
 //! Goes through a tree in the order of its names, for searches and counts that take many calls.
 //!
 //! The walk keeps no descriptor, so its caller can pause at any folder. It also gives no file an
-//! id, which would change the file's `ctime` and make a backup copy the file again.
+//! id, which would change the file's `ctime` and make a backup copy the file again. Only the mark
+//! of an ACL is worth that.
 
+use std::ffi::OsStr;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 
@@ -113,23 +115,43 @@ impl TreeFolder<'_> {
         Ok(if_found(identity::facts_at(&self.fd, name))?.as_ref().map(stat_of))
     }
 
-    /// The size and the owner of a regular file. None if it is gone.
-    pub fn stat_and_owner(&self, name: &Name) -> Result<Option<(Stat, StoredOwner)>> {
+    /// Returns the size and the owner of a regular file, and adds the mark of its ACL if that is
+    /// missing. None if the file is gone.
+    pub fn scan_file(&self, name: &Name) -> Result<Option<(Stat, StoredOwner)>> {
         let read = || {
             let facts = identity::facts_at(&self.fd, name)?;
             let is_unix = self.volume.is_unix();
             let uid = (is_unix || !self.volume.node_user().owns(&facts)).then_some(facts.stx_uid);
-            let descriptor = if is_unix { Vec::new() } else { self.stored_descriptor(name)? };
+            let descriptor = if is_unix { Vec::new() } else { self.stored_descriptor(name.on_host())? };
+            self.mark_file(name, &facts, &descriptor)?;
             Ok((stat_of(&facts), StoredOwner { uid, descriptor }))
         };
         if_found(read())
     }
 
-    fn stored_descriptor(&self, name: &Name) -> Result<Vec<u8>> {
-        let path = path_of(&self.fd).join(name.on_host());
+    /// Gives this folder's mode the mark of its ACL. An older node or a chmod on the host may have
+    /// left it without.
+    pub fn mark_acl(&self) -> Result<()> {
+        if self.volume.is_unix() {
+            return Ok(());
+        }
+        self.volume.add_acl_mark(&self.fd, &self.stored_descriptor(".".as_ref())?)
+    }
+
+    fn mark_file(&self, name: &Name, facts: &sys::Statx, descriptor: &[u8]) -> Result<()> {
+        if !self.volume.lacks_acl_mark(descriptor, facts) {
+            return Ok(());
+        }
+        let file = open_private(&self.fd, name.on_host(), OFlags::RDONLY | OFlags::NONBLOCK)?;
+        let is_replaced = identity::facts(&file)?.stx_ino != facts.stx_ino;
+        if is_replaced { Ok(()) } else { self.volume.add_acl_mark(&file, descriptor) }
+    }
+
+    fn stored_descriptor(&self, name: &OsStr) -> Result<Vec<u8>> {
+        let path = path_of(&self.fd).join(name);
         let read = || {
             if let Records::Sidecar(_) = self.volume.records() {
-                let file = open_private(&self.fd, name.on_host(), OFlags::RDONLY | OFlags::NONBLOCK)?;
+                let file = open_private(&self.fd, name, OFlags::RDONLY | OFlags::NONBLOCK)?;
                 let id = identity::file_id(&file, &identity::facts(&file)?)?;
                 return self.volume.records().extra(&file, id, Extra::SecurityDescriptor);
             }

@@ -4,6 +4,7 @@
 use super::Handle;
 use crate::base::error::{Error, Result};
 use crate::volume::cache::item::Bundled;
+use crate::volume::metadata::host_owned::has_acl;
 use crate::volume::metadata::large_attributes::{self, marked_name};
 use crate::volume::metadata::records::{EXTRA_BYTES_MAX, Extra};
 use crate::volume::metadata::stored::NO_MAKER;
@@ -55,15 +56,34 @@ impl Handle {
             } else {
                 self.volume.extra(&self.file, self.id, extra)?
             };
+            let had_acl = has_acl(&before);
             let bytes = change(before)?;
-            if extra != Extra::ExtendedAttributes {
-                return self.keep(extra, &bytes);
+            match extra {
+                Extra::SecurityDescriptor => return self.replace_descriptor(&bytes, had_acl),
+                Extra::Maker => return self.keep(extra, &bytes),
+                Extra::ExtendedAttributes => {}
             }
             self.keep_extended(&bytes)?;
             // Listings tell how long they are, and read nothing but the record.
             let ea_bytes = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
             self.change_record_alone(|record| record.ea_bytes = ea_bytes)
         })
+    }
+
+    /// A file with the mark of an ACL and no descriptor is closed. So the mark goes before the
+    /// descriptor does, and comes after it.
+    fn replace_descriptor(&self, descriptor: &[u8], had_acl: bool) -> Result<()> {
+        if descriptor.is_empty() {
+            self.volume.remove_acl_mark(&self.file)?;
+        }
+        self.keep(Extra::SecurityDescriptor, descriptor)?;
+        if had_acl {
+            return Ok(());
+        }
+        let marked = self.volume.add_acl_mark(&self.file, descriptor);
+        // The chmod has changed the file's ctime.
+        self.volume.forget_attributes(self.id);
+        marked
     }
 
     /// Gives a restored file these attributes, if its marker has their name.

@@ -1,7 +1,7 @@
 //! Making files and directories.
 
 use rustix::io::Errno;
-use rustix::process::{Gid, getegid, geteuid, getgroups};
+use rustix::process::Gid;
 
 use super::directory::{Changing, Directory};
 use super::named::Announce;
@@ -11,7 +11,7 @@ use crate::base::error::{Error, Result};
 use crate::base::formats::bundle::{BUNDLED_DESCRIPTOR_BYTES_MAX, Bundle};
 use crate::base::formats::record::Record;
 use crate::base::formats::unix_rights::{
-    OWNER_EXECUTES, UnixChange, UnixRights, inherited_setgid, looks_unfinished, unfinished_mode,
+    OWNER_EXECUTES, UnixChange, UnixRights, chmod_keeps_setgid, inherited_setgid, looks_unfinished, unfinished_mode,
 };
 use crate::base::identity::{self, Inode};
 use crate::base::location::Location;
@@ -25,6 +25,7 @@ use crate::handle::first_look::{FirstLook, JustOpened};
 use crate::mount::folder::open_directory;
 use crate::mount::open_entry::OpenEntry;
 use crate::volume::Volume;
+use crate::volume::metadata::acl_mark;
 use crate::volume::metadata::records::Extra;
 
 /// The name of a folder while a node gives it its permissions. The node holds the lock of the folder above, so one name is enough.
@@ -146,7 +147,7 @@ impl Volume {
         }
         let permissions = permissions(&above)?;
         let asked_mode = permissions.mode & 0o777;
-        let is_marked = self.marks_unfinished_files() && (kind == Kind::File || chmod_keeps_setgid_in(&parent)?);
+        let is_marked = self.marks_unfinished_files() && (kind == Kind::File || chmod_keeps_setgid(|| identity::facts(&parent))?);
         let first_mode = if is_marked { unfinished_mode(asked_mode) } else { asked_mode };
         let owner = self.owner_at_creation(new, &permissions.rights);
         let attempt = || {
@@ -265,8 +266,8 @@ impl Volume {
         match (self.is_unix(), looks_unfinished(&facts) || lacks_execute && self.marks_unfinished_files()) {
             (true, true) => handle.finish_with_rights(rights, &facts, limited_mode)?,
             (true, false) => handle.apply(rights, &facts, true)?,
-            (false, true) => fchmod(&handle.file, Mode::from_raw_mode(limited_mode))?,
-            (false, false) => {}
+            (false, true) => fchmod(&handle.file, Mode::from_raw_mode(acl_mark::mode_for(&rights.descriptor, limited_mode)))?,
+            (false, false) => self.add_acl_mark(&handle.file, &rights.descriptor)?,
         }
         // A power cut could otherwise leave the file with its data, and without its ACL or owner.
         let has_new_owner = rights.uid.is_some_and(|uid| uid != facts.stx_uid);
@@ -289,17 +290,6 @@ impl Volume {
         lock.finish();
         Err(Error::Unavailable)
     }
-}
-
-/// False if a chmod would clear the setgid bit that a new folder inherits here. The kernel does
-/// that unless the node is root or is in the folder's group.
-fn chmod_keeps_setgid_in(parent: &Directory) -> Result<bool> {
-    if geteuid().is_root() {
-        return Ok(true);
-    }
-    let facts = identity::facts(parent)?;
-    let group = Gid::from_raw(facts.stx_gid);
-    Ok(inherited_setgid(&facts) == 0 || group == getegid() || getgroups()?.contains(&group))
 }
 
 /// Runs `make` with the owner's ids. Without an owner, or after a refusal, it uses the node's ids.

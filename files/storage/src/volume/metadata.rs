@@ -1,6 +1,7 @@
 //! The metadata of a file: its id, times, attributes and permissions. These
 //! functions take a descriptor, so a lookup or a listing needs no handle.
 
+pub(crate) mod acl_mark;
 pub(crate) mod generation;
 pub(crate) mod host_owned;
 pub(crate) mod ids;

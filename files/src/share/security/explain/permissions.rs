@@ -18,6 +18,15 @@ use crate::base::AccessMask;
 use crate::share::Share;
 use crate::share::security::unix::{Actor, stored};
 
+fn has_lost_acl(descriptor: &[u8]) -> bool {
+    UnixRights::of_host_user(descriptor).is_some_and(|rights| rights.are_for_lost_acl())
+}
+
+fn by_lost_acl(name: &str) -> Reason {
+    let advice = "Restore it with them, or run chmod -t on the host to give it the ACL that it inherits";
+    Reason::new("mode", format!("A copy without extended attributes has lost the ACL of {name}. {advice}"))
+}
+
 impl Share {
     /// Names a path of the volume as its users see it.
     pub(super) fn shown(&self, names: &[Name]) -> String {
@@ -39,6 +48,7 @@ impl Share {
         let name = self.shown(&path.names()[..depth.min(path.names().len())]);
         let reason = match &actor {
             Some(actor) => by_mode(actor, &UnixRights::decode(&folders[depth]), &name),
+            None if has_lost_acl(&folders[depth]) => by_lost_acl(&name),
             None => by_acl(&Descriptor::kept(&folders[depth]), token, AccessMask::EXECUTE, &name),
         };
         Ok(Some(Reason { text: format!("The user may not traverse {name}. {}", reason.text), ..reason }))
@@ -92,6 +102,9 @@ impl Share {
         let descriptor = Descriptor::kept(&own).completed(&config, above, handle.file_kind());
         let folder_at = |depth: usize| Descriptor::kept(&above[depth]).completed(&config, &above[..depth], Kind::Directory);
         let name_at = |depth: usize| self.shown(&path.names()[..depth.min(path.names().len())]);
+        if has_lost_acl(&own) && !is_allowed {
+            return Ok(by_lost_acl(&self.shown(path.names())));
+        }
         if let Some(depth) = file::closing_folder(&config, token, &descriptor, above).filter(|_| !is_allowed) {
             let reason = by_acl(&folder_at(depth), token, AccessMask::EXECUTE, &name_at(depth));
             return Ok(Reason { text: format!("The user may not traverse {}. {}", name_at(depth), reason.text), ..reason });

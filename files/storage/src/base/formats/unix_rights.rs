@@ -1,6 +1,9 @@
 //! The owner, mode and ACLs of a file on a volume with Unix permissions, and a change of them.
 
+use rustix::process::{Gid, getegid, geteuid, getgroups};
+
 use super::acl::{Acl, AclTag};
+use crate::base::error::Result;
 use crate::base::identity;
 use crate::base::sys::{FileType, Statx};
 
@@ -9,6 +12,9 @@ pub(crate) const SETGID: u32 = 0o2000;
 pub(crate) const STICKY: u32 = 0o1000;
 const OWNER_READS: u32 = 0o400;
 pub(crate) const OWNER_EXECUTES: u32 = 0o100;
+
+/// The mode that counts for a file that has lost its ACL.
+const LOST_ACL_MODE: u32 = STICKY | 0o700;
 
 /// The byte that precedes encoded [`UnixRights`]. A descriptor begins with its revision, 1.
 pub(crate) const OF_HOST_USER: u8 = 0xfe;
@@ -100,6 +106,17 @@ impl UnixRights {
         [head.map(u32::to_le_bytes).as_flattened(), &access, &default, &self.descriptor].concat()
     }
 
+    /// With Windows permissions: the rights that count for a file that has lost its ACL. It is
+    /// private to root, so a folder also protects the files that have only inherited its ACL.
+    pub(crate) fn for_lost_acl(facts: &Statx) -> UnixRights {
+        UnixRights { mode: identity::file_type(facts).as_raw_mode() | LOST_ACL_MODE, ..UnixRights::default() }
+    }
+
+    /// True if a volume with Windows permissions has given these rights in place of a lost ACL.
+    pub fn are_for_lost_acl(&self) -> bool {
+        self.uid == 0 && self.mode & 0o7777 == LOST_ACL_MODE && self.descriptor.is_empty()
+    }
+
     /// True for a folder.
     pub fn is_folder(&self) -> bool {
         FileType::from_raw_mode(self.mode) == FileType::Directory
@@ -169,6 +186,17 @@ impl UnixRights {
 /// The setgid bit that a new folder has got from its parent. Zero for a file.
 pub(crate) fn inherited_setgid(new: &Statx) -> u32 {
     if identity::file_type(new) == FileType::Directory { u32::from(new.stx_mode) & SETGID } else { 0 }
+}
+
+/// False if a chmod would clear the setgid bit of this folder, or of one that is made in it. The
+/// kernel does that unless the node is root or is in the folder's group.
+pub(crate) fn chmod_keeps_setgid(folder: impl FnOnce() -> Result<Statx>) -> Result<bool> {
+    if geteuid().is_root() {
+        return Ok(true);
+    }
+    let facts = folder()?;
+    let group = Gid::from_raw(facts.stx_gid);
+    Ok(inherited_setgid(&facts) == 0 || group == getegid() || getgroups()?.contains(&group))
 }
 
 /// The mode of an unfinished file that is to get this `mode`. Its owner cannot execute it, which

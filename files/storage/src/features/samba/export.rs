@@ -75,6 +75,7 @@ impl Visited<'_> {
             self.export_fork(handle, fork.as_ref(), formats, clean)?;
         }
         if clean {
+            self.volume.remove_acl_mark(file)?;
             let own = xattr::Names::of(file)?;
             own.iter()
                 .filter(|name| name.as_bytes().starts_with(b"user.tenure."))

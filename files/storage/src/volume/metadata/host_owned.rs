@@ -21,12 +21,16 @@ use crate::volume::Volume;
 const DACL_PRESENT: u8 = 0x04;
 
 /// A damaged descriptor counts as an ACL, which admits only administrators.
-fn has_acl(descriptor: &[u8]) -> bool {
+pub(crate) fn has_acl(descriptor: &[u8]) -> bool {
     match descriptor {
         [] => false,
         [1, _, control, ..] => control & DACL_PRESENT != 0,
         _ => true,
     }
+}
+
+fn as_descriptor(rights: &UnixRights) -> Vec<u8> {
+    [&[OF_HOST_USER], &rights.encode()[..]].concat()
 }
 
 impl Volume {
@@ -47,6 +51,9 @@ impl Volume {
         let is_own = self.node_user().may_serve_openly(&facts);
         let names = xattr::Names::of(&file)?;
         let of_samba = self.acl_attribute_among(&names);
+        if stored.is_empty() && of_samba.is_none() && self.has_acl_mark(&facts) {
+            return Ok(as_descriptor(&UnixRights::for_lost_acl(&facts)));
+        }
         if is_own && of_samba.is_none() {
             return Ok(stored);
         }
@@ -58,7 +65,7 @@ impl Volume {
             // without it nothing would protect a file of the node's user.
             rights.descriptor = ntacl::decode(&value, &rights).unwrap_or_default().descriptor;
         }
-        Ok(if is_own { rights.descriptor } else { [&[OF_HOST_USER], &rights.encode()[..]].concat() })
+        Ok(if is_own { rights.descriptor } else { as_descriptor(&rights) })
     }
 
     /// The descriptor in a file's bundle, if nothing else has to be read to know that it counts.
