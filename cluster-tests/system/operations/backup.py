@@ -186,39 +186,48 @@ def check_no_copy_without_attributes_opens_a_file() -> None:
 
 def check_files_that_come_back_without_their_acls_stay_closed() -> None:
     """No .tenure reveals these copies, so only the modes can."""
+    private = ("private", "program", "team\\older", "team\\newer", "shared\\older", "shared\\newer")
 
     def assert_closed(share: str, above: str) -> None:
         bob = Smb("bob", share)
-        equal([outcome(bob.get, above + name) for name in ("private", "team\\older", "team\\newer", "public")], [DENIED, DENIED, DENIED, "OK"])
+        equal({name: outcome(bob.get, above + name) for name in private}, dict.fromkeys(private, DENIED))
+        equal(outcome(bob.get, above + "public"), "OK")
 
     with Cluster(user=AS_ROOT) as cluster:
         cluster.form()
         top = share_with_private_file(cluster)
         alice = Smb("alice", "data")
         alice.put("public")
-        alice.make_folder("team")
-        alice.put("team\\older")
-        with alice.opened("team", MAY_SET_LIST) as team:
-            alice.set_list(team, (unix_user(UIDS["alice"]), ALL))
-        alice.put("team\\newer")
+        alice.put("program")
+        (top / "program").chmod(0o777)
+        with alice.opened("program", MAY_SET_LIST) as program:
+            alice.set_list(program, (unix_user(UIDS["alice"]), ALL))
+        for name, mode in (("team", 0o755), ("shared", 0o2775)):
+            alice.make_folder(name)
+            (top / name).chmod(mode)
+            alice.put(f"{name}\\older")
+            with alice.opened(name, MAY_SET_LIST) as opened:
+                alice.set_list(opened, (unix_user(UIDS["alice"]), ALL))
+            alice.put(f"{name}\\newer")
         copy = (*PLAIN_RSYNC, "--exclude=.tenure", f"{top}/")
 
         run(*copy, alone := cluster.root / "alone")
         cluster.do("share", "add", "alone", "--path", alone)
         assert_closed("alone", "")
         for name in ("private", "team/older"):
-            has(cluster.ask("share", "why", "--user", "bob", f"alone/{name}"), "has lost the ACL")
+            has(cluster.ask("share", "why", "--user", "bob", f"alone/{name}"), "has lost its ACL")
 
         # An older node leaves no marks. The scan adds them.
-        run("chmod", "-R", "-t", top)
+        run("chmod", "-R", "u-s,-t", top)
         cluster.do("share", "space", "data", "--scan")
-        until("the scan has marked the ACLs", lambda: all((top / name).stat().st_mode & stat.S_ISVTX for name in ("private", "team", "team/newer")))
+        marked = ("private", "program", "team", "team/newer", "shared", "shared/newer")
+        until("the scan has marked the ACLs", lambda: all((top / name).stat().st_mode & (stat.S_ISVTX | stat.S_ISUID) for name in marked))
         run(*copy, top / "restored")
-        run("chmod", "-R", "g+rX", top / "restored")
+        run("chmod", "g+rX", top / "restored/private")
         assert_closed("data", "restored\\")
 
         # The manual's way to accept the loss of the ACLs.
-        run("chmod", "-R", "-t", top / "restored")
+        run("chmod", "-R", "u-s,-t", top / "restored")
         until("the copy is open", lambda: outcome(Smb("bob", "data").get, "restored\\team\\newer") == "OK")
 
 

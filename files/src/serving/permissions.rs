@@ -47,7 +47,7 @@ fn lacks_hidden_folder(share: &ShareSpec) -> storage::Result<bool> {
 pub(super) fn lost_attributes(copy: &Path) -> String {
     format!(
         "its folder has lost its extended attributes, and with them the ACLs that keep files private: restore it with them, or a \
-         mirror with tenure backup restore-mirror. To serve the files without their ACLs, run chmod -R -t {0} and \
+         mirror with tenure backup restore-mirror. To serve the files without their ACLs, run chmod -R u-s,-t {0} and \
          rm -r {0}/.tenure/generation-*",
         copy.display()
     )

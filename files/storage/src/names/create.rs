@@ -18,7 +18,7 @@ use crate::base::location::Location;
 use crate::base::name::{Case, Name};
 use crate::base::path::{SmbPath, StreamPart};
 use crate::base::stat::{Kind, time_of};
-use crate::base::sys::{AtFlags, Mode, OFlags, fchmod, mkdirat, openat, renameat, unlinkat};
+use crate::base::sys::{AtFlags, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
 use crate::base::threads::user_ids::FileIds;
 use crate::handle::Handle;
 use crate::handle::first_look::{FirstLook, JustOpened};
@@ -266,7 +266,7 @@ impl Volume {
         match (self.is_unix(), looks_unfinished(&facts) || lacks_execute && self.marks_unfinished_files()) {
             (true, true) => handle.finish_with_rights(rights, &facts, limited_mode)?,
             (true, false) => handle.apply(rights, &facts, true)?,
-            (false, true) => fchmod(&handle.file, Mode::from_raw_mode(acl_mark::mode_for(&rights.descriptor, limited_mode)))?,
+            (false, true) => acl_mark::set_first_mode(&handle.file, &facts, limited_mode, &rights.descriptor)?,
             (false, false) => self.add_acl_mark(&handle.file, &rights.descriptor)?,
         }
         // A power cut could otherwise leave the file with its data, and without its ACL or owner.

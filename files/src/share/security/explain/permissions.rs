@@ -23,8 +23,8 @@ fn has_lost_acl(descriptor: &[u8]) -> bool {
 }
 
 fn by_lost_acl(name: &str) -> Reason {
-    let advice = "Restore it with them, or run chmod -t on the host to give it the ACL that it inherits";
-    Reason::new("mode", format!("A copy without extended attributes has lost the ACL of {name}. {advice}"))
+    let advice = "Restore it with them, or run chmod u-s,-t on the host to give it the ACL that it inherits";
+    Reason::new("mode", format!("By its mode on the host, {name} has lost its ACL in a copy without extended attributes. {advice}"))
 }
 
 impl Share {

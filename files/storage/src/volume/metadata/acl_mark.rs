@@ -7,40 +7,56 @@ use std::os::fd::AsFd;
 
 use super::host_owned::has_acl;
 use crate::base::error::{Error, Result};
-use crate::base::formats::unix_rights::{OWNER_EXECUTES, STICKY, chmod_keeps_setgid, looks_unfinished};
+use crate::base::formats::unix_rights::{OWNER_EXECUTES, SETUID, STICKY, chmod_keeps_setgid, looks_unfinished};
 use crate::base::identity;
 use crate::base::sys::{Mode, Statx, fchmod};
 use crate::volume::Volume;
-
-/// The sticky bit alone would mean that the file is unfinished.
-const MARK: u32 = STICKY | OWNER_EXECUTES;
-
-/// True if the group or the others have both `w` and `x`. The sticky bit of such a folder has its
-/// usual meaning, so it is no mark. Neither is that of a file after `chmod -R 1777`.
-fn is_shared(mode: u32) -> bool {
-    [0o030, 0o003].into_iter().any(|bits| mode & bits == bits)
-}
 
 fn mode_of(facts: &Statx) -> u32 {
     u32::from(facts.stx_mode) & 0o7777
 }
 
-/// Adds the mark to the mode of a file whose descriptor has an ACL.
-pub(crate) fn mode_for(descriptor: &[u8], mode: u32) -> u32 {
-    if has_acl(descriptor) && !is_shared(mode) { mode | MARK } else { mode }
+/// The `mode` with the mark, for the file or folder with these `facts`.
+fn with_mark(mode: u32, facts: &Statx) -> u32 {
+    let is_shared = [0o030, 0o003].into_iter().any(|write_and_execute| mode & write_and_execute == write_and_execute);
+    // The sticky bit without the owner's `x` would mean that the file is unfinished.
+    let sticky = mode | STICKY | OWNER_EXECUTES;
+    match (is_shared, identity::file_type(facts).is_dir()) {
+        (false, _) => sticky,
+        // Here the sticky bit would keep the host's users from deleting. Linux ignores this bit.
+        (true, true) => mode | SETUID,
+        // The result of `chmod -R 1777` must not pass for a mark.
+        (true, false) => sticky & !0o011,
+    }
+}
+
+/// Gives a new entry its `mode`, with the mark if its `descriptor` has an ACL.
+pub(crate) fn set_first_mode(file: impl AsFd, facts: &Statx, mode: u32, descriptor: &[u8]) -> Result<()> {
+    let chmod = |mode| fchmod(&file, Mode::from_raw_mode(mode)).map_err(Error::from);
+    if !has_acl(descriptor) {
+        return chmod(mode);
+    }
+    match chmod(with_mark(mode, facts)) {
+        // A site's own systemd unit may forbid the setuid bit.
+        Err(Error::AccessDenied) => chmod(mode),
+        set => set,
+    }
+}
+
+fn is_marked(facts: &Statx) -> bool {
+    with_mark(mode_of(facts), facts) == mode_of(facts)
 }
 
 impl Volume {
     /// A copy that has not kept its owners is root's. The modes of other users are their own matter.
     pub(super) fn has_acl_mark(&self, facts: &Statx) -> bool {
-        let mode = mode_of(facts);
-        mode & MARK == MARK && !is_shared(mode) && (self.node_user().owns(facts) || facts.stx_uid == 0)
+        is_marked(facts) && (self.node_user().owns(facts) || facts.stx_uid == 0)
     }
 
     /// True if a file with this descriptor lacks the mark, and the node may add it.
     pub(crate) fn lacks_acl_mark(&self, descriptor: &[u8], facts: &Statx) -> bool {
         let may_chmod = !self.is_unix() && !self.is_read_only() && self.node_user().owns(facts) && !looks_unfinished(facts);
-        may_chmod && mode_for(descriptor, mode_of(facts)) != mode_of(facts)
+        may_chmod && has_acl(descriptor) && !is_marked(facts)
     }
 
     /// Marks an open file, if its `descriptor` has an ACL.
@@ -52,7 +68,7 @@ impl Volume {
         if !self.lacks_acl_mark(descriptor, &facts) || !chmod_keeps_setgid(|| Ok(facts))? {
             return Ok(());
         }
-        match fchmod(&file, Mode::from_raw_mode(mode_of(&facts) | MARK)).map_err(Error::from) {
+        match fchmod(&file, Mode::from_raw_mode(with_mark(mode_of(&facts), &facts))).map_err(Error::from) {
             // The top folder may be root's, and some mounts have no modes. On a full disk the next
             // scan tries again.
             Err(Error::AccessDenied | Error::Unsupported | Error::DiskFull) => Ok(()),
@@ -69,7 +85,7 @@ impl Volume {
         if !self.has_acl_mark(&facts) {
             return Ok(());
         }
-        let removed = if identity::file_type(&facts).is_dir() { STICKY } else { MARK };
+        let removed = if identity::file_type(&facts).is_dir() { STICKY | SETUID } else { STICKY | OWNER_EXECUTES };
         Ok(fchmod(&file, Mode::from_raw_mode(mode_of(&facts) & !removed))?)
     }
 }
