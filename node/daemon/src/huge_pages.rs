@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustix::thread::{disable_transparent_huge_pages, transparent_huge_pages_are_disabled};
 
-/// From this resident size on, the node uses huge pages.
+/// The node uses huge pages once it has allocated so much.
 const LARGE_BYTES: usize = 192 << 20;
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
@@ -15,7 +15,7 @@ pub(super) fn off_until_large() -> impl Future<Output = ()> {
     let were_on = transparent_huge_pages_are_disabled() == Ok(false) && disable_transparent_huge_pages(true).is_ok();
     async move {
         if were_on {
-            while resident_bytes().is_some_and(|bytes| bytes < LARGE_BYTES) {
+            while allocated_bytes().is_some_and(|bytes| bytes < LARGE_BYTES) {
                 tenure_sdk::aligned::sleep_until_next(LOOK_EVERY).await;
             }
             // If that fails, the node works with small pages.
@@ -24,7 +24,11 @@ pub(super) fn off_until_large() -> impl Future<Output = ()> {
     }
 }
 
-fn resident_bytes() -> Option<usize> {
-    let pages: usize = std::fs::read_to_string("/proc/self/statm").ok()?.split(' ').nth(1)?.parse().ok()?;
-    Some(pages * rustix::param::page_size())
+/// The resident memory without the pages of files. Those of the program itself could make a node
+/// look large, whose huge pages would then exceed a small memory limit.
+fn allocated_bytes() -> Option<usize> {
+    let statm = std::fs::read_to_string("/proc/self/statm").ok()?;
+    let pages = |field| statm.split(' ').nth(field)?.parse::<usize>().ok();
+    let (resident, of_files) = (pages(1)?, pages(2)?);
+    Some(resident.saturating_sub(of_files) * rustix::param::page_size())
 }
