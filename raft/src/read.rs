@@ -38,12 +38,12 @@ pub(crate) struct Asker {
     pub(crate) call_timeout: Duration,
 }
 
-/// What the reader and the asker share.
+/// The [`Reader`] requests questions through this, and the [`Asker`] numbers them.
 #[derive(Default)]
 struct Questions {
-    /// The number of the last question that has begun.
+    /// The number of questions that the asker has begun to send to the leader.
     begun: AtomicU64,
-    /// A read needs a further question.
+    /// A read notifies this when it needs a further question.
     wanted: Notify,
 }
 

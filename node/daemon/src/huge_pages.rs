@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustix::thread::{disable_transparent_huge_pages, transparent_huge_pages_are_disabled};
 
-/// The node uses huge pages once it has allocated so much.
+/// The node uses huge pages once it has allocated this many bytes.
 const LARGE_BYTES: usize = 192 << 20;
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
@@ -24,8 +24,8 @@ pub(super) fn off_until_large() -> impl Future<Output = ()> {
     }
 }
 
-/// The resident memory without the pages of files. Those of the program itself could make a node
-/// look large, whose huge pages would then exceed a small memory limit.
+/// The resident memory without the pages of files. The program's own file could make a small node
+/// look large, and huge pages would then take it over its memory limit.
 fn allocated_bytes() -> Option<usize> {
     let statm = std::fs::read_to_string("/proc/self/statm").ok()?;
     let pages = |field| statm.split(' ').nth(field)?.parse::<usize>().ok();

@@ -1,8 +1,8 @@
 //! Goes through a tree in the order of its names, for searches and counts that take many calls.
 //!
 //! The walk keeps no descriptor, so its caller can pause at any folder. It also gives no file an
-//! id, which would change the file's `ctime` and make a backup copy the file again. Only the mark
-//! of an ACL is worth that.
+//! id, which would change the file's `ctime` and make a backup copy the file again. It changes a
+//! file only to add the missing mark of an ACL to its mode.
 
 use std::ffi::OsStr;
 use std::os::fd::OwnedFd;

@@ -70,8 +70,8 @@ impl Handle {
         })
     }
 
-    /// A file with the mark of an ACL and no descriptor is closed. So the mark goes before the
-    /// descriptor does, and comes after it.
+    /// A file with the mark of an ACL and no descriptor is closed to all. So the node adds the mark
+    /// after it has stored a descriptor, and removes the mark before it deletes one.
     fn replace_descriptor(&self, descriptor: &[u8], had_acl: bool) -> Result<()> {
         if descriptor.is_empty() {
             self.volume.remove_acl_mark(&self.file)?;

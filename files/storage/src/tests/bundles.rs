@@ -105,7 +105,7 @@ fn the_acl_of_a_folder_and_a_long_acl_have_their_own_attribute() {
     for (name, kind, acl) in [("folder", Kind::Directory, ACL), ("long", Kind::File, &[1; 2000])] {
         assert_eq!(attribute_names(&make(&volume, name, kind, acl)), ["file", "sd"]);
         assert_eq!(metadata(&share.b, name), (true, acl.to_vec()));
-        // The manual's way out of a lockout removes this attribute.
+        // The manual tells an administrator to remove this attribute if an ACL admits nobody.
         removexattr(share.host().join(name), "user.tenure.sd").expect("removed");
         assert_eq!(metadata(&share.b, name), (true, Vec::new()));
     }

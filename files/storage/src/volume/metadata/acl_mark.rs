@@ -19,13 +19,15 @@ fn mode_of(facts: &Statx) -> u32 {
 /// The `mode` with the mark, for the file or folder with these `facts`.
 fn with_mark(mode: u32, facts: &Statx) -> u32 {
     let is_shared = [0o030, 0o003].into_iter().any(|write_and_execute| mode & write_and_execute == write_and_execute);
-    // The sticky bit without the owner's `x` would mean that the file is unfinished.
+    // The nodes take the sticky bit without the owner's `x` for a file that is still being made.
     let sticky = mode | STICKY | OWNER_EXECUTES;
     match (is_shared, identity::file_type(facts).is_dir()) {
         (false, _) => sticky,
-        // Here the sticky bit would keep the host's users from deleting. Linux ignores this bit.
+        // The sticky bit would keep the host's users from deleting in a folder that they write.
+        // So that folder gets the setuid bit, which Linux ignores on folders.
         (true, true) => mode | SETUID,
-        // The result of `chmod -R 1777` must not pass for a mark.
+        // The group and the others lose their `x`, so that a file after `chmod -R 1777` does not
+        // look marked.
         (true, false) => sticky & !0o011,
     }
 }
@@ -48,7 +50,8 @@ fn is_marked(facts: &Statx) -> bool {
 }
 
 impl Volume {
-    /// A copy that has not kept its owners is root's. The modes of other users are their own matter.
+    /// True if a file of the node or of root has the mark. Root counts because it owns a copy that
+    /// has not kept its owners. Other users may have set these bits for their own reasons.
     pub(super) fn has_acl_mark(&self, facts: &Statx) -> bool {
         is_marked(facts) && (self.node_user().owns(facts) || facts.stx_uid == 0)
     }
@@ -76,7 +79,8 @@ impl Volume {
         }
     }
 
-    /// Takes the mark from a file that is meant to have no descriptor.
+    /// Removes the mark from a file whose descriptor the node is about to delete. The file would
+    /// otherwise count as one that has lost its ACL.
     pub(crate) fn remove_acl_mark(&self, file: impl AsFd) -> Result<()> {
         if self.is_unix() {
             return Ok(());
