@@ -17,6 +17,8 @@ use crate::base::threads::Threads;
 use crate::handle::Handle;
 use crate::mount::folder::lists_nothing;
 use crate::volume::Volume;
+use crate::volume::metadata::host_owned::has_acl;
+use crate::volume::metadata::records::Extra;
 
 /// The state of a file that [looked unfinished](Handle::looked_unfinished).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,9 +71,22 @@ impl Handle {
         })
     }
 
+    /// True if [`remove_unfinished`](Handle::remove_unfinished) would not keep this entry.
+    pub fn is_incomplete(&self) -> Result<bool> {
+        Ok(self.looked_unfinished && !has_acl(&self.descriptor_of_windows_file()?))
+    }
+
     /// Removes the file, unless it has been finished or written meanwhile. True if it has removed
     /// it.
     pub fn remove_unfinished(&self, permit: Permit<'_>) -> Result<bool> {
+        let descriptor = self.descriptor_of_windows_file()?;
+        if has_acl(&descriptor) {
+            // This file lacks only its mode. It may also be a user's old file, because
+            // `chmod a-x` on the host turns the mark of an ACL into the unfinished mode.
+            self.volume.add_acl_mark(&self.file, &descriptor)?;
+            self.volume.forget_attributes(self.id);
+            return Ok(false);
+        }
         let entry = Named::File(self);
         // The permit runs under the folder's lock, right before the unlink.
         let is_still_unfinished = || permit() && self.looks_unfinished_now() == Ok(true);
@@ -79,6 +94,17 @@ impl Handle {
             Err(Error::NotFound | Error::PathNotFound | Error::NotEmpty) => Ok(false),
             Err(Error::Unavailable) if !self.looks_unfinished_now()? => Ok(false),
             removed => removed?.sync().map(|()| true),
+        }
+    }
+
+    /// The stored descriptor of a file with Windows permissions. Empty for any other entry.
+    fn descriptor_of_windows_file(&self) -> Result<Vec<u8>> {
+        if self.kind != Kind::File || self.volume.is_unix() {
+            return Ok(Vec::new());
+        }
+        match self.volume.extra(&self.file, self.id, Extra::SecurityDescriptor) {
+            Err(error) if self.volume.means_deleted(error) => Ok(Vec::new()),
+            descriptor => descriptor,
         }
     }
 

@@ -94,6 +94,21 @@ fn a_file_that_was_written_meanwhile_is_not_removed() {
 }
 
 #[test]
+fn an_empty_file_with_an_acl_stays_after_a_chmod_on_the_host() {
+    let share = Share::new();
+    let volume = served(&share, HostView::Windows, true);
+    let on_host = share.host().join("file");
+    let mode = || fs::metadata(&on_host).expect("the file").permissions().mode();
+    create(&volume, "file").set_extra(Extra::SecurityDescriptor, b"\x01\x00\x04an ACL").expect("stored");
+    let marked = mode();
+    fs::set_permissions(&on_host, Permissions::from_mode(marked & !0o111)).expect("a mode");
+    let found = volume.unfinished_in(&path("")).expect("listed");
+    assert_eq!(found[0].is_incomplete(), Ok(false));
+    assert_eq!(found[0].remove_unfinished(&|| true), Ok(false));
+    assert_eq!(mode(), marked);
+}
+
+#[test]
 fn no_path_leads_through_an_unfinished_folder() {
     let share = Share::new();
     let volume = served(&share, HostView::Windows, true);

@@ -12,13 +12,16 @@ use crate::base::identity;
 use crate::base::sys::{Mode, Statx, fchmod};
 use crate::volume::Volume;
 
+const GROUP_WX: u32 = 0o030;
+const OTHERS_WX: u32 = 0o003;
+
 fn mode_of(facts: &Statx) -> u32 {
     u32::from(facts.stx_mode) & 0o7777
 }
 
 /// The `mode` with the mark, for the file or folder with these `facts`.
 fn with_mark(mode: u32, facts: &Statx) -> u32 {
-    let is_shared = [0o030, 0o003].into_iter().any(|write_and_execute| mode & write_and_execute == write_and_execute);
+    let is_shared = mode & GROUP_WX == GROUP_WX || mode & OTHERS_WX == OTHERS_WX;
     // The nodes take the sticky bit without the owner's `x` for a file that is still being made.
     let sticky = mode | STICKY | OWNER_EXECUTES;
     match (is_shared, identity::file_type(facts).is_dir()) {
@@ -58,8 +61,9 @@ impl Volume {
 
     /// True if a file with this descriptor lacks the mark, and the node may add it.
     pub(crate) fn lacks_acl_mark(&self, descriptor: &[u8], facts: &Statx) -> bool {
-        let may_chmod = !self.is_unix() && !self.is_read_only() && self.node_user().owns(facts) && !looks_unfinished(facts);
-        may_chmod && has_acl(descriptor) && !is_marked(facts)
+        let may_chmod = !self.is_unix() && !self.is_read_only() && self.node_user().owns(facts);
+        let is_unfinished_folder = looks_unfinished(facts) && identity::file_type(facts).is_dir();
+        may_chmod && !is_unfinished_folder && has_acl(descriptor) && !is_marked(facts)
     }
 
     /// Marks an open file, if its `descriptor` has an ACL.
