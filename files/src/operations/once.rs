@@ -147,12 +147,18 @@ impl Caller<'_> {
     pub async fn earlier_try(&mut self, key: RequestKey) -> Result<Option<Arc<Intent>>> {
         let service = Arc::clone(&self.service);
         let session = self.session;
-        let look = move |state: &State| (state.earlier_try(key), state.intent_of_earlier_try(key).cloned());
+        let look = move |state: &State| {
+            let has_session_ended = key.session.is_some_and(|session| !state.knows_session(session));
+            (state.earlier_try(key), state.intent_of_earlier_try(key).cloned(), has_session_ended)
+        };
         let decided = async {
             loop {
                 match service.read_since_start(session, look).await? {
-                    (Some(EarlierTry::Undecided), _) => tokio::time::sleep(LOOK_EVERY).await,
-                    (_, change) => return Ok(change),
+                    // The table offers the records of an ended session to the next repeat. A request
+                    // of that session would therefore take the same record without end.
+                    (Some(_), _, true) => return Err(Error::Rejected(Rejection::NoSuchSession)),
+                    (Some(EarlierTry::Undecided), ..) => tokio::time::sleep(LOOK_EVERY).await,
+                    (_, change, _) => return Ok(change),
                 }
             }
         };
