@@ -4,7 +4,6 @@
 use super::Handle;
 use crate::base::error::{Error, Result};
 use crate::volume::cache::item::Bundled;
-use crate::volume::metadata::host_owned::has_acl;
 use crate::volume::metadata::large_attributes::{self, marked_name};
 use crate::volume::metadata::records::{EXTRA_BYTES_MAX, Extra};
 use crate::volume::metadata::stored::NO_MAKER;
@@ -56,10 +55,9 @@ impl Handle {
             } else {
                 self.volume.extra(&self.file, self.id, extra)?
             };
-            let had_acl = has_acl(&before);
             let bytes = change(before)?;
             match extra {
-                Extra::SecurityDescriptor => return self.replace_descriptor(&bytes, had_acl),
+                Extra::SecurityDescriptor => return self.replace_descriptor(&bytes),
                 Extra::Maker => return self.keep(extra, &bytes),
                 Extra::ExtendedAttributes => {}
             }
@@ -71,15 +69,13 @@ impl Handle {
     }
 
     /// A file with the mark of an ACL and no descriptor is closed to all. So the node adds the mark
-    /// after it has stored a descriptor, and removes the mark before it deletes one.
-    fn replace_descriptor(&self, descriptor: &[u8], had_acl: bool) -> Result<()> {
+    /// after it has stored a descriptor, and removes the mark before it deletes one. It checks
+    /// the mark each time, because a node may have died between the two steps of an earlier try.
+    fn replace_descriptor(&self, descriptor: &[u8]) -> Result<()> {
         if descriptor.is_empty() {
             self.volume.remove_acl_mark(&self.file)?;
         }
         self.keep(Extra::SecurityDescriptor, descriptor)?;
-        if had_acl {
-            return Ok(());
-        }
         let marked = self.volume.add_acl_mark(&self.file, descriptor);
         // The chmod has changed the file's ctime.
         self.volume.forget_attributes(self.id);
