@@ -143,6 +143,7 @@ impl Caller<'_> {
     }
 
     /// The change that an earlier try has made under this key. It waits until the table knows that.
+    /// It fails if there is such a try, and the request's own session has ended.
     #[boxed]
     pub async fn earlier_try(&mut self, key: RequestKey) -> Result<Option<Arc<Intent>>> {
         let service = Arc::clone(&self.service);
@@ -154,8 +155,8 @@ impl Caller<'_> {
         let decided = async {
             loop {
                 match service.read_since_start(session, look).await? {
-                    // The table offers the records of an ended session to the next repeat. A request
-                    // of that session would therefore take the same record without end.
+                    // Taking a record moves it to the taker's session. If that session has ended,
+                    // the table offers the record again, and the caller would take it without end.
                     (Some(_), _, true) => return Err(Error::Rejected(Rejection::NoSuchSession)),
                     (Some(EarlierTry::Undecided), ..) => tokio::time::sleep(LOOK_EVERY).await,
                     (_, change, _) => return Ok(change),

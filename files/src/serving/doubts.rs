@@ -168,12 +168,13 @@ fn is_done(share: &Share, intent: &Intent) -> storage::Result<bool> {
     }
 }
 
-/// True if a finished file or folder with this mark has the path.
+/// True if the path leads to a file or folder with this mark, which the nodes will not remove as
+/// unfinished.
 fn has_mark(volume: &Volume, path: &str, mark: [u8; 16]) -> storage::Result<bool> {
     // The path has a short name for one that SMB cannot say, and only SMB's lookup finds that.
     let case = if path.contains('~') { Case::Ignored } else { Case::Exact };
     match SmbPath::parse(path).and_then(|path| volume.open_for_request(&path, case)) {
-        Ok(entry) => Ok(!entry.is_incomplete()? && entry.extra(Extra::Maker)? == mark),
+        Ok(entry) => Ok(!entry.is_unfinished_without_acl()? && entry.extra(Extra::Maker)? == mark),
         Err(NotFound | PathNotFound | NotDirectory | InvalidName | AccessDenied | Exists) => Ok(false),
         Err(error) => Err(error),
     }

@@ -245,7 +245,8 @@ impl Volume {
         });
         let (id, bundle) = self.id_of_new(&opened, bundle)?;
         let handle = Handle::with_id(self.clone(), opened, id, kind, place);
-        // The mark precedes the mode, so that every finished entry has it.
+        // The maker's mark and the record precede the descriptor and the mode, because the nodes
+        // keep an entry that has its ACL or its mode when its maker is lost.
         if let Some(maker) = new.maker.filter(|_| bundle.is_none())
             && let Err(error) = handle.set_extra(Extra::Maker, &maker)
         {

@@ -71,19 +71,19 @@ impl Handle {
         })
     }
 
-    /// True if [`remove_unfinished`](Handle::remove_unfinished) would not keep this entry.
-    pub fn is_incomplete(&self) -> Result<bool> {
-        Ok(self.looked_unfinished && !has_acl(&self.descriptor_of_windows_file()?))
+    /// True if the entry [looked unfinished](Handle::looked_unfinished), and is no file that has
+    /// its Windows ACL.
+    pub fn is_unfinished_without_acl(&self) -> Result<bool> {
+        Ok(self.looked_unfinished && self.windows_acl_of_file()?.is_none())
     }
 
-    /// Removes the file, unless it has been finished or written meanwhile. True if it has removed
-    /// it.
+    /// Removes the file, unless it has been finished or written meanwhile, or has its Windows ACL.
+    /// True if it has removed it.
     pub fn remove_unfinished(&self, permit: Permit<'_>) -> Result<bool> {
-        let descriptor = self.descriptor_of_windows_file()?;
-        if has_acl(&descriptor) {
+        if let Some(descriptor) = self.windows_acl_of_file()? {
             // This file lacks only its mode. It may also be a user's old file, because
             // `chmod a-x` on the host turns the mark of an ACL into the unfinished mode.
-            self.volume.add_acl_mark(&self.file, &descriptor)?;
+            if_found(self.volume.add_acl_mark(&self.file, &descriptor))?;
             self.volume.forget_attributes(self.id);
             return Ok(false);
         }
@@ -97,14 +97,15 @@ impl Handle {
         }
     }
 
-    /// The stored descriptor of a file with Windows permissions. Empty for any other entry.
-    fn descriptor_of_windows_file(&self) -> Result<Vec<u8>> {
-        if self.kind != Kind::File || self.volume.is_unix() {
-            return Ok(Vec::new());
+    /// The stored descriptor, if this is a file with Windows permissions that has an ACL.
+    fn windows_acl_of_file(&self) -> Result<Option<Vec<u8>>> {
+        // The synced look at the file also refreshes the attributes that the mount has cached.
+        if self.kind != Kind::File || self.volume.is_unix() || if_found(identity::synced_facts(&self.file))?.is_none() {
+            return Ok(None);
         }
         match self.volume.extra(&self.file, self.id, Extra::SecurityDescriptor) {
-            Err(error) if self.volume.means_deleted(error) => Ok(Vec::new()),
-            descriptor => descriptor,
+            Err(error) if self.volume.means_deleted(error) => Ok(None),
+            descriptor => Ok(Some(descriptor?).filter(|descriptor| has_acl(descriptor))),
         }
     }
 

@@ -103,7 +103,7 @@ fn an_empty_file_with_an_acl_stays_after_a_chmod_on_the_host() {
     let marked = mode();
     fs::set_permissions(&on_host, Permissions::from_mode(marked & !0o111)).expect("a mode");
     let found = volume.unfinished_in(&path("")).expect("listed");
-    assert_eq!(found[0].is_incomplete(), Ok(false));
+    assert_eq!(found[0].is_unfinished_without_acl(), Ok(false));
     assert_eq!(found[0].remove_unfinished(&|| true), Ok(false));
     assert_eq!(mode(), marked);
 }
