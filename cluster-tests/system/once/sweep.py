@@ -332,10 +332,13 @@ def entries_after_failure(operation: str, before: tuple[str, ...], finished: tup
     """The states in which a failed operation may leave the folder."""
     match operation:
         # No file system can undo a truncation or a write.
-        case "overwrite" | "truncate" | "empty_by_open":
+        case "overwrite" | "truncate" | "truncate_open" | "empty_by_open":
             return [before, tuple(entry.replace("'first'", "''") for entry in before)]
         case "set_attributes":
             return [before, tuple(entry.replace("'new'", "'ne'") for entry in before), finished]
+        # The compound has three changes, and goes on after one has failed. smbd leaves the same states.
+        case "remove_open":
+            return [before, tuple(entry.replace("old", ".__smb0001", 1) for entry in before), finished]
         case "write":
             return [before, finished]
         # NFS sets the attributes after the creation, when another client may use the entry already.
