@@ -43,6 +43,17 @@ pub(crate) fn refuse_repeat(share: &Share, path: &SmbPath) -> Error {
     Error::File(Errno::IO.into())
 }
 
+/// True if the table offers a record under this key, but the client has given the request up. The
+/// record is then for the client's repeat, which would make its change twice without it.
+fn is_superseded(state: &State, key: RequestKey) -> bool {
+    let Some(offered) = state.intent_of_earlier_try(key).and_then(|intent| intent.key) else { return false };
+    match key.session {
+        Some(session) => !state.knows_session(session),
+        // NFS 4 repeats a request in a new slot, so this record is the request's own.
+        None => offered.slot == key.slot,
+    }
+}
+
 impl Service {
     /// True if the table has a change of the request in this slot.
     #[boxed]
@@ -143,21 +154,17 @@ impl Caller<'_> {
     }
 
     /// The change that an earlier try has made under this key. It waits until the table knows that.
-    /// It fails if there is such a try, and the request's own session has ended.
+    /// It fails for a request that its client has given up.
     #[boxed]
     pub async fn earlier_try(&mut self, key: RequestKey) -> Result<Option<Arc<Intent>>> {
         let service = Arc::clone(&self.service);
         let session = self.session;
-        let look = move |state: &State| {
-            let has_session_ended = key.session.is_some_and(|session| !state.knows_session(session));
-            (state.earlier_try(key), state.intent_of_earlier_try(key).cloned(), has_session_ended)
-        };
+        let look =
+            move |state: &State| (state.earlier_try(key), state.intent_of_earlier_try(key).cloned(), is_superseded(state, key));
         let decided = async {
             loop {
                 match service.read_since_start(session, look).await? {
-                    // Taking a record moves it to the taker's session. If that session has ended,
-                    // the table offers the record again, and the caller would take it without end.
-                    (Some(_), _, true) => return Err(Error::Rejected(Rejection::NoSuchSession)),
+                    (_, _, true) => return Err(Error::Rejected(Rejection::NoSuchSession)),
                     (Some(EarlierTry::Undecided), ..) => tokio::time::sleep(LOOK_EVERY).await,
                     (_, change, _) => return Ok(change),
                 }
@@ -183,6 +190,14 @@ impl Caller<'_> {
     /// next equal request would find them otherwise.
     #[boxed]
     pub async fn take_remaining_tries(&mut self) -> Result<()> {
+        match self.take_all_tries().await {
+            // The client has given this request up, so its repeat needs the records.
+            Err(Error::Rejected(Rejection::NoSuchSession)) => Ok(()),
+            taken => taken,
+        }
+    }
+
+    async fn take_all_tries(&mut self) -> Result<()> {
         for key in self.request.key.into_iter().flat_map(|key| [key, key.of_alterations()]) {
             while self.take_earlier_try(key).await?.is_some() {}
         }
