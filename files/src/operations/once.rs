@@ -49,7 +49,8 @@ fn is_superseded(state: &State, key: RequestKey) -> bool {
     let Some(offered) = state.intent_of_earlier_try(key).and_then(|intent| intent.key) else { return false };
     match key.session {
         Some(session) => !state.knows_session(session),
-        // NFS 4 repeats a request in a new slot, so this record is the request's own.
+        // An NFS 4 client repeats a request under a new sequence number, which changes `slot`. An
+        // equal `slot` therefore shows that this very request has made the record.
         None => offered.slot == key.slot,
     }
 }
@@ -154,7 +155,7 @@ impl Caller<'_> {
     }
 
     /// The change that an earlier try has made under this key. It waits until the table knows that.
-    /// It fails for a request that its client has given up.
+    /// The call fails if the client has stopped waiting for this request, and repeats it elsewhere.
     #[boxed]
     pub async fn earlier_try(&mut self, key: RequestKey) -> Result<Option<Arc<Intent>>> {
         let service = Arc::clone(&self.service);
@@ -191,7 +192,7 @@ impl Caller<'_> {
     #[boxed]
     pub async fn take_remaining_tries(&mut self) -> Result<()> {
         match self.take_all_tries().await {
-            // The client has given this request up, so its repeat needs the records.
+            // The client repeats this request elsewhere, and that repeat needs the records.
             Err(Error::Rejected(Rejection::NoSuchSession)) => Ok(()),
             taken => taken,
         }

@@ -78,7 +78,7 @@ impl Handle {
     }
 
     /// Removes the file, unless it has been finished or written meanwhile, or has its Windows ACL.
-    /// True if it has removed it.
+    /// Returns true if this call has removed the file.
     pub fn remove_unfinished(&self, permit: Permit<'_>) -> Result<bool> {
         if let Some(descriptor) = self.windows_acl_of_file()? {
             // This file lacks only its mode. It may also be a user's old file, because
@@ -97,9 +97,10 @@ impl Handle {
         }
     }
 
-    /// The stored descriptor, if this is a file with Windows permissions that has an ACL.
+    /// Returns the file's stored security descriptor, if that has an ACL. Returns None for a
+    /// folder, and on a share with Unix permissions.
     fn windows_acl_of_file(&self) -> Result<Option<Vec<u8>>> {
-        // The synced look at the file also refreshes the attributes that the mount has cached.
+        // `synced_facts` asks the storage's server, which also refreshes the mount's cache.
         if self.kind != Kind::File || self.volume.is_unix() || if_found(identity::synced_facts(&self.file))?.is_none() {
             return Ok(None);
         }

@@ -62,7 +62,8 @@ impl Volume {
     /// True if a file with this descriptor lacks the mark, and the node may add it.
     pub(crate) fn lacks_acl_mark(&self, descriptor: &[u8], facts: &Statx) -> bool {
         let may_chmod = !self.is_unix() && !self.is_read_only() && self.node_user().owns(facts);
-        // The nodes remove a lost node's unfinished folder even if it has its ACL.
+        // The mark would make such a folder look finished. The other nodes could then not remove
+        // it after the loss of the node that was making it.
         let is_unfinished_folder = looks_unfinished(facts) && identity::file_type(facts).is_dir();
         may_chmod && !is_unfinished_folder && has_acl(descriptor) && !is_marked(facts)
     }
