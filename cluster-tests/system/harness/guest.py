@@ -144,7 +144,15 @@ class Linux:
         assert code != 0, f"{command} succeeds: {printed}"
         return printed
 
+    @functools.cached_property
+    def major_version(self) -> int:
+        return int(self.run("uname -r").split(".")[0])
+
     def mount(self, source: str, options: str = "vers=4.1", kind: str = "nfs") -> Path:
+        if kind == "cifs" and self.major_version >= 7:
+            # With `hard`, Linux 7.2 repeats a close without a pause until it has reconnected. The
+            # guest has one processor and no preemption, so it would never get to reconnect.
+            options = options.replace(",hard", ",retrans=100")
         point = next(self.points)
         self.run(f"mkdir {point}; mount -t {kind} -o {options} {source} {point}")
         return point
@@ -163,5 +171,9 @@ class Linux:
 def booted() -> Iterator[Linux]:
     """The guest ends as if it had lost its power."""
     with guest(GUEST, SCRIPT) as own:
-        until("the guest takes calls", lambda: "listening" in (own / "output").read_text())
-        yield Linux()
+        linux = Linux()
+        until("the guest listens", lambda: "listening" in (own / "output").read_text())
+        # The host may still be asking for the address of an earlier guest. When it gives that up,
+        # it fails all connections to the address.
+        until("the guest takes calls", lambda: not linux.error(os.getpid))
+        yield linux

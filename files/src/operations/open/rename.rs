@@ -1,6 +1,7 @@
 //! Gives a file another name, or one more (MS-FSA 2.1.5.15.12, 2.1.5.15.7).
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use identity::Token;
 use lease::{FileKey, Rejection};
@@ -11,9 +12,14 @@ use tenure_boxed::boxed;
 use super::Open;
 use crate::base::budget::Kept;
 use crate::base::{AccessMask, Cost, Error, Result};
+use crate::operations::caller::ParkingBackoff;
 use crate::operations::names::{By, Retry, is_for_open};
 use crate::operations::{Caller, Progress};
 use crate::share::Share;
+
+/// How long a rename of Linux or a Mac waits while its target is open. Linux may close the
+/// target's handle only after it has sent the rename, as when it is still reconnecting that handle.
+const CLOSE_AWAITED_FOR: Duration = Duration::from_secs(2);
 
 /// The name that a rename or a link asks for.
 #[derive(Debug)]
@@ -80,6 +86,8 @@ impl Open {
         let is_by_name = !asked.is_link && caller.request.key.is_some();
         let old_name = self.entry().named().link();
         let mut retry = Retry::new();
+        let begun = Instant::now();
+        let mut backoff = ParkingBackoff::new();
         loop {
             let (planned, result) = match self.plan(caller, asked).await {
                 Ok(_) if is_by_name && self.has_lost_name(&old_name) => return Err(storage::Error::NotFound.into()),
@@ -94,7 +102,10 @@ impl Open {
                 // For the program the old name is gone.
                 return Err(Error::Rejected(Rejection::DeletePending));
             }
-            if let Some(result) = retry.finish(planned, result).await {
+            let is_target_open = is_denied && planned.as_ref().is_some_and(|planned| planned.replaces.is_some());
+            if is_by_name && is_target_open && begun.elapsed() < CLOSE_AWAITED_FOR {
+                backoff.wait(caller).await?;
+            } else if let Some(result) = retry.finish(planned, result).await {
                 return result;
             }
         }
