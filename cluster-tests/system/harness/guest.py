@@ -173,7 +173,7 @@ def booted() -> Iterator[Linux]:
     with guest(GUEST, SCRIPT) as own:
         linux = Linux()
         until("the guest listens", lambda: "listening" in (own / "output").read_text())
-        # The host may still be asking for the address of an earlier guest. When it gives that up,
-        # it fails all connections to the address.
+        # The host may still wait for an ARP reply of an earlier guest with this address. When that
+        # wait runs out, the host fails its new connections to the address too.
         until("the guest takes calls", lambda: not linux.error(os.getpid))
         yield linux

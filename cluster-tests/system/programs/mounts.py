@@ -7,7 +7,7 @@ from harness.machines import V4
 ANN = 1001
 # The options of docs/clients.md. `nosharesock` makes each mount a client of its own.
 PLAIN = f"user=ann,pass=secret,vers=3.1.1,hard,uid={ANN},gid={ANN},nosharesock"
-POSIX = f"{PLAIN},posix,modefromsid,idsfromsid"
+POSIX = f"{PLAIN},noforceuid,noforcegid,posix,modefromsid,idsfromsid"
 
 
 def with_ann() -> Cluster:

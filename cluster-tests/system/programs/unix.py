@@ -97,7 +97,7 @@ def a_save_replaces_a_file_that_a_program_reads(site: Site) -> None:
     has(site.run("! sed -i s/new/newer/ notes 2>&1"), "Device or resource busy")
     site.linux.call(os.close, reader)
     equal(site.run("cat notes"), "new")
-    # A rename waits for a handle that is about to close.
+    # The rename has to wait for `sleep`, which inherits the open file.
     equal(site.run("echo newest >draft; exec 3<notes; sleep 0.2 & exec 3<&-; mv draft notes; cat notes"), "newest")
 
 
@@ -137,7 +137,7 @@ def on_a_share(cluster: Cluster, linux: Linux, permissions: str, options: str) -
     # Linux 7 needs this option to make a link to an absolute path, and 6.12 does not know it.
     first = options + ",symlink=nfs" * (options == PLAIN and linux.major_version >= 7)
     # With `uid=0`, the user owns a file only if the server says so.
-    second = options + ",actimeo=0" + ",uid=0,noforceuid" * (options == POSIX)
+    second = options + ",actimeo=0" + ",uid=0" * (options == POSIX)
     site = Site(linux, host, linux.mount(f"//10.0.0.1/{name}", first, "cifs"), linux.mount(f"//10.0.0.2/{name}", second, "cifs"))
     steps = [links_are_those_of_the_host, every_listed_name_can_be_used]
     steps += [trees_with_links_are_copied_whole, mail_is_read_while_it_arrives] * (name in ("windows", "unix-posix"))

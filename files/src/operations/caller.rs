@@ -312,8 +312,9 @@ const PAUSES: ExponentialBuilder =
 ///
 /// It keeps the request waiting in its node while the table has no room to park it on its file.
 /// Thousands of clients may open one file during one break, and one client can fill a file's line
-/// on purpose. Neither is a reason to refuse the next request. A rename waits in the same way for
-/// the close of its target.
+/// on purpose. Neither is a reason to refuse the next request.
+///
+/// A rename also uses it for a few pauses, while it waits for the close of its target.
 #[derive(Debug)]
 pub(crate) struct ParkingBackoff(ExponentialBackoff);
 

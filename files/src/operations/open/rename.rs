@@ -1,7 +1,6 @@
 //! Gives a file another name, or one more (MS-FSA 2.1.5.15.12, 2.1.5.15.7).
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use identity::Token;
 use lease::{FileKey, Rejection};
@@ -17,9 +16,9 @@ use crate::operations::names::{By, Retry, is_for_open};
 use crate::operations::{Caller, Progress};
 use crate::share::Share;
 
-/// How long a rename of Linux or a Mac waits while its target is open. Linux may close the
-/// target's handle only after it has sent the rename, as when it is still reconnecting that handle.
-const CLOSE_AWAITED_FOR: Duration = Duration::from_secs(2);
+/// How often a rename by name pauses for the close of its target, which takes 3 s in all. Linux
+/// cannot close a handle while it reconnects that handle, so the close can follow the rename.
+const PAUSES_FOR_CLOSE: u32 = 5;
 
 /// The name that a rename or a link asks for.
 #[derive(Debug)]
@@ -86,8 +85,8 @@ impl Open {
         let is_by_name = !asked.is_link && caller.request.key.is_some();
         let old_name = self.entry().named().link();
         let mut retry = Retry::new();
-        let begun = Instant::now();
         let mut backoff = ParkingBackoff::new();
+        let mut pauses = 0;
         loop {
             let (planned, result) = match self.plan(caller, asked).await {
                 Ok(_) if is_by_name && self.has_lost_name(&old_name) => return Err(storage::Error::NotFound.into()),
@@ -102,8 +101,9 @@ impl Open {
                 // For the program the old name is gone.
                 return Err(Error::Rejected(Rejection::DeletePending));
             }
-            let is_target_open = is_denied && planned.as_ref().is_some_and(|planned| planned.replaces.is_some());
-            if is_by_name && is_target_open && begun.elapsed() < CLOSE_AWAITED_FOR {
+            let has_target = planned.as_ref().is_some_and(|planned| planned.replaces.is_some());
+            if is_by_name && is_denied && has_target && pauses < PAUSES_FOR_CLOSE {
+                pauses += 1;
                 backoff.wait(caller).await?;
             } else if let Some(result) = retry.finish(planned, result).await {
                 return result;
