@@ -314,7 +314,7 @@ const PAUSES: ExponentialBuilder =
 /// Thousands of clients may open one file during one break, and one client can fill a file's line
 /// on purpose. Neither is a reason to refuse the next request.
 ///
-/// A rename also uses it for a few pauses, while it waits for the close of its target.
+/// A rename also pauses with this backoff, while the file that it would replace is still open.
 #[derive(Debug)]
 pub(crate) struct ParkingBackoff(ExponentialBackoff);
 

@@ -155,7 +155,7 @@ impl Caller<'_> {
     }
 
     /// The change that an earlier try has made under this key. It waits until the table knows that.
-    /// The call fails if the client has stopped waiting for this request, and repeats it elsewhere.
+    /// This function fails if the client has given the request up, to send it in a new session.
     #[boxed]
     pub async fn earlier_try(&mut self, key: RequestKey) -> Result<Option<Arc<Intent>>> {
         let service = Arc::clone(&self.service);
@@ -192,7 +192,8 @@ impl Caller<'_> {
     #[boxed]
     pub async fn take_remaining_tries(&mut self) -> Result<()> {
         match self.take_all_tries().await {
-            // The client repeats this request elsewhere, and that repeat needs the records.
+            // The client sends this request again in a new session. That second try needs the
+            // records, to see that the change is already made.
             Err(Error::Rejected(Rejection::NoSuchSession)) => Ok(()),
             taken => taken,
         }

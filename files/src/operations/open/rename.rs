@@ -16,8 +16,8 @@ use crate::operations::names::{By, Retry, is_for_open};
 use crate::operations::{Caller, Progress};
 use crate::share::Share;
 
-/// How often a rename by name pauses for the close of its target, which takes 3 s in all. Linux
-/// cannot close a handle while it reconnects that handle, so the close can follow the rename.
+/// How often a rename of Linux or a Mac pauses while the file that it would replace is open. The
+/// pauses take 3 s in all. During a reconnect, Linux may close that file only after the rename.
 const PAUSES_FOR_CLOSE: u32 = 5;
 
 /// The name that a rename or a link asks for.
