@@ -246,14 +246,14 @@ impl Caller<'_> {
 
     /// Asks the table and waits for its answer, also if the file's line is full at first.
     pub(crate) async fn ask_with_backoff<T>(&mut self, begin: impl Fn(&Service) -> PendingRequest<T>) -> Result<T> {
-        let mut line = ParkingBackoff::new();
+        let mut backoff = Backoff::new();
         loop {
             let pending = begin(&self.service);
             match self.answer_to(pending).await {
-                Err(error) if ParkingBackoff::is_cause_of(&error) => {}
+                Err(error) if is_line_full(&error) => {}
                 answer => return answer,
             }
-            line.wait(self).await?;
+            backoff.wait(self).await?;
         }
     }
 
@@ -308,23 +308,20 @@ impl Caller<'_> {
 const PAUSES: ExponentialBuilder =
     ExponentialBuilder::new().with_min_delay(Duration::from_millis(100)).with_max_delay(PAUSE_MAX).without_max_times();
 
-/// The backoff of one request.
-///
-/// It keeps the request waiting in its node while the table has no room to park it on its file.
-/// Thousands of clients may open one file during one break, and one client can fill a file's line
-/// on purpose. Neither is a reason to refuse the next request.
-///
-/// A rename also pauses with this backoff, while the file that it would replace is still open.
+/// True if the table has no room to park one more request on a file. The request then waits in its
+/// node. Thousands of clients may open one file during one break, and one client can fill a file's
+/// line on purpose. Neither is a reason to refuse the next request.
+pub(crate) fn is_line_full(error: &Error) -> bool {
+    matches!(error, Error::Rejected(Rejection::LimitReached(Limit::ParkedOpensPerFile)))
+}
+
+/// The growing pauses of one request that waits in its node, and asks the table again.
 #[derive(Debug)]
-pub(crate) struct ParkingBackoff(ExponentialBackoff);
+pub(crate) struct Backoff(ExponentialBackoff);
 
-impl ParkingBackoff {
-    pub(crate) fn new() -> ParkingBackoff {
-        ParkingBackoff(PAUSES.build())
-    }
-
-    pub(crate) fn is_cause_of(error: &Error) -> bool {
-        matches!(error, Error::Rejected(Rejection::LimitReached(Limit::ParkedOpensPerFile)))
+impl Backoff {
+    pub(crate) fn new() -> Backoff {
+        Backoff(PAUSES.build())
     }
 
     /// Waits until the request may ask the table again. The client can cancel the wait.

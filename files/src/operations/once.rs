@@ -17,7 +17,7 @@ use tenure_boxed::boxed;
 use tenure_sdk::{CallError, PendingCall, StandingIntent};
 
 use super::Caller;
-use super::caller::ParkingBackoff;
+use super::caller::{Backoff, is_line_full};
 use super::names::Entry;
 use crate::base::{Error, Result};
 use crate::share::Share;
@@ -116,15 +116,15 @@ impl Caller<'_> {
     pub(crate) async fn intend(&mut self, intent: Intent) -> Result<(RequestId, StandingIntent)> {
         let intent = Arc::new(intent);
         self.note_key_sent();
-        let mut line = ParkingBackoff::new();
+        let mut backoff = Backoff::new();
         while intent.key.is_some() && self.service.lacks_room_for_changes().await? {
-            line.wait(self).await?;
+            backoff.wait(self).await?;
         }
         let request = loop {
             let pending = self.service.table.begin_intent(Arc::clone(&intent))?;
             let request = pending.request();
             match self.answer_to(pending).await {
-                Err(error) if ParkingBackoff::is_cause_of(&error) => line.wait(self).await?,
+                Err(error) if is_line_full(&error) => backoff.wait(self).await?,
                 answer => break answer.and(Ok(request))?,
             }
         };

@@ -10,7 +10,7 @@ use super::Open;
 use crate::base::budget::Growth;
 use crate::base::{AccessMask, Error, Kind, Result};
 use crate::operations::Caller;
-use crate::operations::caller::ParkingBackoff;
+use crate::operations::caller::{Backoff, is_line_full};
 
 impl Open {
     /// Locks all of the ranges or none. With `wait` it waits for other clients' locks. The table recognises a replay by its `sequence`.
@@ -41,11 +41,11 @@ impl Open {
         // A host that has not given the data its place yet, or needs none for it, says less than there is.
         let allocation = stat.allocated.max(stat.size);
         let lock = Lock { session: caller.session, open: self.id, locks, wait, sequence, allocation, linux_process: process };
-        let mut line = ParkingBackoff::new();
+        let mut backoff = Backoff::new();
         loop {
             let underway = caller.reserve_in_file(Growth::locks(self.key.clone(), count), is_new.clone()).await?;
             match caller.answer_releasing_permit(caller.service.table.begin_lock(&lock), underway).await {
-                Err(error) if ParkingBackoff::is_cause_of(&error) => line.wait(caller).await?,
+                Err(error) if is_line_full(&error) => backoff.wait(caller).await?,
                 answer => return answer,
             }
         }

@@ -11,7 +11,7 @@ use tenure_boxed::boxed;
 use super::Open;
 use crate::base::budget::Kept;
 use crate::base::{AccessMask, Cost, Error, Result};
-use crate::operations::caller::ParkingBackoff;
+use crate::operations::caller::Backoff;
 use crate::operations::names::{By, Retry, is_for_open};
 use crate::operations::{Caller, Progress};
 use crate::share::Share;
@@ -85,7 +85,7 @@ impl Open {
         let is_by_name = !asked.is_link && caller.request.key.is_some();
         let old_name = self.entry().named().link();
         let mut retry = Retry::new();
-        let mut backoff = ParkingBackoff::new();
+        let mut backoff = Backoff::new();
         let mut pauses = 0;
         loop {
             let (planned, result) = match self.plan(caller, asked).await {

@@ -12,7 +12,7 @@ use tenure_sdk::{CallError, Opened, PendingRequest};
 
 use crate::base::budget::Growth;
 use crate::base::{AccessMask, CreateDisposition, CreateOptions, Result};
-use crate::operations::caller::ParkingBackoff;
+use crate::operations::caller::{Backoff, is_line_full};
 use crate::operations::create::Wanted;
 use crate::operations::create::resolve::Target;
 use crate::operations::{Caller, Progress};
@@ -70,7 +70,7 @@ pub(crate) fn want_promises(service: &Arc<Service>, wanted: &Wanted, Target { ha
 /// Asks the table, and waits for the clients that are in the way.
 pub(crate) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted, target: &Target) -> Result<Opened> {
     caller.waiter.note(Progress::Asking);
-    let mut line = ParkingBackoff::new();
+    let mut backoff = Backoff::new();
     let opened = loop {
         let underway = caller.reserve_in_file(Growth::open(target.handle.key()), |_| true).await?;
         let open = request(caller, share, wanted, target);
@@ -81,7 +81,7 @@ pub(crate) async fn ask(caller: &mut Caller<'_>, share: &Share, wanted: &Wanted,
             None => caller.service.table.begin_open(open),
         };
         match caller.answer_releasing_permit(pending, underway).await {
-            Err(error) if ParkingBackoff::is_cause_of(&error) => line.wait(caller).await?,
+            Err(error) if is_line_full(&error) => backoff.wait(caller).await?,
             answer => break answer?,
         }
     };
