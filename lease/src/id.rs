@@ -186,6 +186,18 @@ impl NfsClient {
     pub const fn guid(self) -> ClientGuid {
         ClientGuid::from_bytes(self.to_bytes())
     }
+
+    /// A client of the built-in NFS 4 server. Its id is "nfs", followed by a `number` of 104 bits.
+    #[doc(hidden)]
+    pub const fn of_nfs4(number: u128) -> NfsClient {
+        NfsClient::from_u128(0x6e_6673 << 104 | number)
+    }
+
+    /// True for an id from [`of_nfs4`](Self::of_nfs4).
+    #[doc(hidden)]
+    pub fn is_of_nfs4(self) -> bool {
+        self.to_bytes().starts_with(b"nfs")
+    }
 }
 
 /// One request of one server: what makes a retry recognisable. Written `srv4.i7.q9`.

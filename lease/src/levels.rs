@@ -118,5 +118,7 @@ pub(crate) const LOCKING_PROCESSES_SINCE: u32 = 28;
 /// From this rule level on the table keeps the waiting locks and the deny modes of NLM through a
 /// failover.
 pub const NLM_RECORDS_SINCE: u32 = 28;
+/// From this rule level on a client of the built-in NFS server locks only a file that it has open.
+pub(crate) const LOCKS_NEED_OPENS_SINCE: u32 = 28;
 /// A network of NFS may have the option `manage_gids`. An older node would skip such a network, and apply a wider one's rights.
 pub const MANAGE_GIDS_SINCE: u32 = 28;

@@ -60,6 +60,12 @@ pub(crate) fn is_lock_host(client: NfsClient) -> bool {
     client.to_bytes().starts_with(LOCK_HOST_PREFIX)
 }
 
+/// True if `client` is a [`machine`] at the address of this [`lock_host`].
+pub(crate) fn is_machine_of(client: ClientGuid, host: NfsClient) -> bool {
+    let family_and_address = |id: [u8; 16]| (id[3], id.last_chunk::<8>().copied());
+    is_machine(client) && family_and_address(client.to_bytes()) == family_and_address(host.to_bytes())
+}
+
 /// The lowest and the highest name of the opens that stand for deny modes on a file.
 pub fn deny_mode_names(file: &FileKey) -> (CreateGuid, CreateGuid) {
     (deny_mode_name_with(file, 0), deny_mode_name_with(file, u64::MAX))

@@ -74,9 +74,9 @@ impl ClientId {
         [high, low]
     }
 
-    /// The client's id in the table. It begins with "nfs", and stays when the client restarts.
+    /// The client's id in the table. It stays when the client restarts.
     pub(crate) fn in_table(self) -> NfsClient {
-        NfsClient::from_u128(0x6e_6673 << 104 | u128::from(self.namespace) << 40 | u128::from(self.number >> 24))
+        NfsClient::of_nfs4(u128::from(self.namespace) << 40 | u128::from(self.number >> 24))
     }
 
     /// The name of an open in the table: the client's name, the stateid, and a number that tells the opens of one stateid apart.

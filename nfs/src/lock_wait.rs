@@ -46,7 +46,7 @@ pub(crate) fn wait_key(file: FileKey, owner: u64, lock: RangeLock) -> WaitKey {
 
 /// True for an owner that a node has made up for a waiting client.
 pub(crate) fn is_stand_in(owner: NfsOwner) -> bool {
-    owner.client.to_bytes().starts_with(b"nfs") && u128::from_be_bytes(owner.owner.to_bytes()) >> 63 == 1
+    owner.client.is_of_nfs4() && u128::from_be_bytes(owner.owner.to_bytes()) >> 63 == 1
 }
 
 #[derive(Debug)]

@@ -74,8 +74,8 @@ pub struct NfsClient {
 impl NfsClient {
     /// A client that has not connected yet. Its number differs from those of the SMB clients.
     pub fn new(world: &Arc<World>, number: u64, servers: &[Arc<Server>]) -> NfsClient {
-        let (id, dice) =
-            (lease::NfsClient::from_u128(0x6e_6673 << 104 | u128::from(number)), Dice::new(world.options.seed, 400 + number));
+        let id = lease::NfsClient::of_nfs4(number.into());
+        let dice = Dice::new(world.options.seed, 400 + number);
         let (opens, renewed, unanswered, left, tags) = Default::default();
         NfsClient { world: Arc::clone(world), number, id, dice, servers: servers.to_vec(), opens, renewed, unanswered, left, tags }
     }

@@ -86,6 +86,10 @@ impl Step<'_> {
         if let Err(rejection) = allowed {
             return Some(Err(rejection));
         }
+        // The table knows all opens of the file only after the recall above.
+        if let Err(rejection) = self.state.check_open_for_lock(id.server, asked) {
+            return Some(Err(rejection));
+        }
         self.free_yielding_locks(file);
         if !parked {
             self.ask_about_locks(file);

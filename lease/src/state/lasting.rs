@@ -6,9 +6,10 @@ use std::sync::Arc;
 use super::delegation::delegated;
 use super::{File, HoldId, Keyed, Locks, OpenRecord, Own, Parked, State, Waiting};
 use crate::caching::Caching;
-use crate::command::{Access, Delegation, NfsOwner, Operation, Share};
+use crate::command::{Access, Delegation, NfsLock, NfsOwner, Operation, Share};
 use crate::id::{ClientGuid, CreateGuid, FileKey, NfsClient, NfsOwnerId, OpenId, ServerId, SessionId, ShareId};
-use crate::levels::{LASTING_SINCE, MACS_SINCE};
+use crate::levels::{LASTING_SINCE, LOCKS_NEED_OPENS_SINCE, MACS_SINCE};
+use crate::nfs3::{is_lock_host, is_machine_of};
 use crate::outcome::Rejection;
 use crate::range::{ByteRange, LockOwner, RangeLock};
 
@@ -114,9 +115,29 @@ impl State {
     pub(crate) fn check_nfs_server(&self, server: ServerId, file: &FileKey, owner: NfsOwner) -> Result<(), Rejection> {
         let Some(file) = self.file(file).filter(|_| self.rule_level() >= MACS_SINCE) else { return Ok(()) };
         let mut own = file.opens().iter().filter(|open| open.client == owner.client.guid() && self.lasts(file, open)).peekable();
-        let is_here =
-            |open: &OpenRecord| open.session.and_then(|id| self.session(id)).is_some_and(|session| session.route.server == server);
-        if own.peek().is_none() || own.any(is_here) { Ok(()) } else { Err(Rejection::NoSuchSession) }
+        if own.peek().is_none() || own.any(|open| self.is_served_by(open, server)) { Ok(()) } else { Err(Rejection::NoSuchSession) }
+    }
+
+    /// Refuses a lock if its client has no open of the file at this server. Such a request is late:
+    /// the client has stopped waiting for it, and would never unlock.
+    ///
+    /// The clients of an external server may lock without an open, and a waiting lock of NLM has a
+    /// record in place of one.
+    pub(crate) fn check_open_for_lock(&self, server: ServerId, asked: &NfsLock) -> Result<(), Rejection> {
+        let client = asked.owner.client;
+        let needs_open = client.is_of_nfs4() || is_lock_host(client) && !asked.wait;
+        if !needs_open || self.rule_level() < LOCKS_NEED_OPENS_SINCE {
+            return Ok(());
+        }
+        let is_own = |open: &OpenRecord| {
+            if is_lock_host(client) { is_machine_of(open.client, client) } else { open.client == client.guid() }
+        };
+        let has_open = |file: &File| file.opens().iter().any(|open| is_own(open) && self.is_served_by(open, server));
+        if self.file(&asked.file).is_some_and(has_open) { Ok(()) } else { Err(Rejection::NoSuchOpen) }
+    }
+
+    fn is_served_by(&self, open: &OpenRecord, server: ServerId) -> bool {
+        open.session.and_then(|id| self.session(id)).is_some_and(|session| session.route.server == server)
     }
 
     /// True if the session has neither ended nor been evicted.

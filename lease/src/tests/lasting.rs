@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::world::{World, client, file, open};
-use crate::levels::LASTING_SINCE;
+use crate::levels::{LASTING_SINCE, LOCKS_NEED_OPENS_SINCE};
 use crate::{
-    ByteRange, Command, CreateGuid, ForeignAccess, LastingOpen, NfsClient, NfsLock, NfsOwner, NfsOwnerId, Open, Operation, Outcome,
-    RangeLock, Reconnect, Rejection, SessionId,
+    ByteRange, Command, ConnectionId, CreateGuid, ForeignAccess, LastingOpen, NfsClient, NfsLock, NfsOwner, NfsOwnerId, Open,
+    Operation, Outcome, RangeLock, Reconnect, Rejection, SessionId,
 };
 
 const LEASE_TIME: Duration = Duration::from_secs(2);
@@ -28,7 +28,7 @@ pub(super) fn reconnect(session: SessionId, open: &LastingOpen) -> Command {
 
 impl World {
     pub(super) fn nfs_session(&mut self, server: u64, previous: Option<SessionId>) -> SessionId {
-        let (connection, user) = (crate::ConnectionId::new(1), Some(Arc::from("nfs:10.0.0.9")));
+        let (connection, user) = (ConnectionId::new(1), Some(Arc::from("nfs:10.0.0.9")));
         let started = self.outcome(server, Command::StartSession { client: client(1), connection, user, previous, id: None });
         let Ok(Outcome::SessionStarted { session }) = started else { panic!("{started:?}") };
         session
@@ -75,6 +75,24 @@ fn a_late_unlock_from_the_former_server_changes_nothing() {
         assert!(world.outcome(2, reconnect(session, &world.lasting()[0])).is_ok());
         assert_eq!((world.outcome(1, unlock.clone()).is_err(), world.is_locked()), (is_refused, is_refused));
         assert!(world.outcome(2, unlock.clone()).is_ok() && !world.is_locked());
+    }
+}
+
+#[test]
+fn a_late_lock_after_the_last_close_is_refused() {
+    let client = NfsClient::of_nfs4(1);
+    let lock = Command::NfsLock(NfsLock { owner: NfsOwner { client, ..owner(1) }, ..lock() });
+    let start =
+        Command::StartSession { client: client.guid(), connection: ConnectionId::new(1), user: None, previous: None, id: None };
+    for (level, late) in [(LOCKS_NEED_OPENS_SINCE - 1, Ok(Outcome::Locked)), (LOCKS_NEED_OPENS_SINCE, Err(Rejection::NoSuchOpen))] {
+        let mut world = World::under(level);
+        let Ok(Outcome::SessionStarted { session }) = world.outcome(2, start.clone()) else { panic!("no session") };
+        let asked = Open { file: file(7), ..open(session) }.lasting(CreateGuid::from_u128(1), LEASE_TIME);
+        let Ok(Outcome::Opened { open, .. }) = world.outcome(2, Command::Open(asked)) else { panic!("no open") };
+        assert_eq!(world.outcome(2, lock.clone()), Ok(Outcome::Locked));
+        world.ask(2, Command::Close { session, open });
+        assert_eq!(world.outcome(1, lock.clone()), late);
+        assert_eq!(world.is_locked(), late.is_ok());
     }
 }
 

@@ -3,11 +3,12 @@
 use super::intents::answers;
 use super::lasting::lock;
 use super::snapshot::records;
-use super::world::{World, file};
+use super::world::{World, file, open};
 use crate::levels::NLM_RECORDS_SINCE;
-use crate::nfs3::lock_host;
+use crate::nfs3::{lock_host, machine};
 use crate::{
-    ByteRange, Command, NfsCommand, NfsLock, NfsOwner, NfsOwnerId, NfsUnlock, NlmKey, NlmStep, Outcome, RangeLock, Rejection, State,
+    ByteRange, Command, ConnectionId, NfsCommand, NfsLock, NfsOwner, NfsOwnerId, NfsUnlock, NlmKey, NlmStep, Open, Outcome,
+    RangeLock, Rejection, State,
 };
 
 const WHOLE: RangeLock = RangeLock { range: ByteRange::new(0, 100), exclusive: true };
@@ -25,11 +26,21 @@ impl World {
     /// Two processes share a lock, and the first waits through server 1 to have the file alone.
     fn with_waiter() -> World {
         let mut world = World::under(NLM_RECORDS_SINCE);
+        world.open_for_machine(1, [10, 0, 0, 7]);
         world.ask(1, locking(1, PART, false));
         world.ask(1, locking(2, PART, false));
         world.step(NlmStep::Begin([1, 2].into())).unwrap();
         world.parks(1, locking(1, WHOLE, true));
         world
+    }
+
+    /// Opens the file as a node does before it asks for the lock of a machine at this `address`.
+    fn open_for_machine(&mut self, server: u8, address: [u8; 4]) {
+        let client = machine(address.into(), [10, 0, 1, server].into()).guid();
+        let connection = ConnectionId::new(address[3].into());
+        let start = Command::StartSession { client, connection, user: None, previous: None, id: None };
+        let Ok(Outcome::SessionStarted { session }) = self.outcome(server.into(), start) else { panic!("no session") };
+        self.outcome(server.into(), Command::Open(Open { file: file(7), ..open(session) })).unwrap();
     }
 
     /// A step for that wait, through server 2.
@@ -69,6 +80,7 @@ fn an_undo_leaves_the_locks_from_before_the_wait() {
 fn no_undo_takes_a_lock_that_its_process_has_asked_for_again() {
     let mut world = World::with_waiter();
     world.let_waiter_in();
+    world.open_for_machine(2, [10, 0, 0, 7]);
     world.ask(2, locking(1, WHOLE, false));
     assert_eq!(world.step(NlmStep::Undo), Err(Rejection::LockNotGranted));
     assert_eq!(world.locks_of_waiter(), [WHOLE]);
@@ -87,4 +99,13 @@ fn the_records_of_a_client_end_with_its_locks() {
     let mut world = World::with_waiter();
     world.ask(2, Command::ReleaseNfsClient { client: process(1).client });
     assert!(world.state.nlm_records().is_empty());
+}
+
+#[test]
+fn a_lock_needs_an_open_of_its_machine_at_the_same_server() {
+    let mut world = World::under(crate::levels::LOCKS_NEED_OPENS_SINCE);
+    world.open_for_machine(1, [10, 0, 0, 8]);
+    world.open_for_machine(2, [10, 0, 0, 7]);
+    assert_eq!(world.outcome(1, locking(1, PART, false)), Err(Rejection::NoSuchOpen));
+    assert_eq!(world.outcome(2, locking(1, PART, false)), Ok(Outcome::Locked));
 }

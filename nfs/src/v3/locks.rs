@@ -149,8 +149,8 @@ impl Request {
         note_nsm_state(attempt, owner.client, nsm_state).await?;
         // A node that the client has left could undo what the client has done since.
         Status::DELAY.when(attempt.machine.has_left.is_cancelled())?;
-        if open.is_some() && !self.is_resumed {
-            match inode.lock(caller, owner, lock).await.map_err(Status::from) {
+        if let Some(open) = open.as_ref().filter(|_| !self.is_resumed) {
+            match open.checked(inode.lock(caller, owner, lock).await) {
                 Err(Status::DENIED) => {}
                 locked => return locked.map(|()| Verdict::Granted),
             }
