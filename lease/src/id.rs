@@ -170,6 +170,8 @@ opaque!(
 );
 opaque!(
     /// A client of NFS or NLM, as its servers agree to call it. It is the same client as the [`ClientGuid`] with the same bytes.
+    ///
+    /// The ids that begin with `nfs`, `nf3` or `nlm` belong to the built-in server.
     NfsClient
 );
 opaque!(
@@ -181,22 +183,26 @@ opaque!(
     FileId
 );
 
+const NFS4_PREFIX: &[u8; 3] = b"nfs";
+
 impl NfsClient {
     /// The same client where it is called as one of SMB is: a server that opens files for a client of NFS starts its session under this.
     pub const fn guid(self) -> ClientGuid {
         ClientGuid::from_bytes(self.to_bytes())
     }
 
-    /// A client of the built-in NFS 4 server. Its id is "nfs", followed by a `number` of 104 bits.
+    /// A client of the built-in NFS 4 server. Its id is "nfs", and the low 104 bits of `number`.
     #[doc(hidden)]
-    pub const fn of_nfs4(number: u128) -> NfsClient {
-        NfsClient::from_u128(0x6e_6673 << 104 | number)
+    pub fn of_nfs4(number: u128) -> NfsClient {
+        let mut id = number.to_be_bytes();
+        id[..NFS4_PREFIX.len()].copy_from_slice(NFS4_PREFIX);
+        NfsClient::from_bytes(id)
     }
 
     /// True for an id from [`of_nfs4`](Self::of_nfs4).
     #[doc(hidden)]
     pub fn is_of_nfs4(self) -> bool {
-        self.to_bytes().starts_with(b"nfs")
+        self.to_bytes().starts_with(NFS4_PREFIX)
     }
 }
 

@@ -60,10 +60,9 @@ pub(crate) fn is_lock_host(client: NfsClient) -> bool {
     client.to_bytes().starts_with(LOCK_HOST_PREFIX)
 }
 
-/// True if `client` is a [`machine`] at the address of this [`lock_host`].
+/// True if `client` is a [`machine`] that has [the same address](have_same_address) as this host.
 pub(crate) fn is_machine_of(client: ClientGuid, host: NfsClient) -> bool {
-    let family_and_address = |id: [u8; 16]| (id[3], id.last_chunk::<8>().copied());
-    is_machine(client) && family_and_address(client.to_bytes()) == family_and_address(host.to_bytes())
+    is_machine(client) && have_same_address(NfsClient::from_bytes(client.to_bytes()), host)
 }
 
 /// The lowest and the highest name of the opens that stand for deny modes on a file.

@@ -183,7 +183,7 @@ pub enum Rejection {
     /// No such session of this server.
     #[error("no such session")]
     NoSuchSession,
-    /// No such open of this session.
+    /// No such open of this session, or none for a lock of NLM.
     #[error("no such open")]
     NoSuchOpen,
     /// No lease with this key of this client.

@@ -86,7 +86,6 @@ impl Step<'_> {
         if let Err(rejection) = allowed {
             return Some(Err(rejection));
         }
-        // The table knows all opens of the file only after the recall above.
         if let Err(rejection) = self.state.check_open_for_lock(id.server, asked) {
             return Some(Err(rejection));
         }

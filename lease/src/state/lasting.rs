@@ -118,22 +118,26 @@ impl State {
         if own.peek().is_none() || own.any(|open| self.is_served_by(open, server)) { Ok(()) } else { Err(Rejection::NoSuchSession) }
     }
 
-    /// Refuses a lock if its client has no open of the file at this server. Such a request is late:
-    /// the client has stopped waiting for it, and would never unlock.
+    /// Refuses a lock unless the asking node has the file open for the lock's client. Without that
+    /// open the request may be late, and a client that has stopped waiting would never unlock.
     ///
-    /// The clients of an external server may lock without an open, and a waiting lock of NLM has a
-    /// record in place of one.
+    /// The clients of an external server need no open. Nor does a waiting lock of NLM, which the
+    /// table checks against its record.
     pub(crate) fn check_open_for_lock(&self, server: ServerId, asked: &NfsLock) -> Result<(), Rejection> {
-        let client = asked.owner.client;
-        let needs_open = client.is_of_nfs4() || is_lock_host(client) && !asked.wait;
-        if !needs_open || self.rule_level() < LOCKS_NEED_OPENS_SINCE {
+        if self.rule_level() < LOCKS_NEED_OPENS_SINCE {
             return Ok(());
         }
-        let is_own = |open: &OpenRecord| {
-            if is_lock_host(client) { is_machine_of(open.client, client) } else { open.client == client.guid() }
-        };
-        let has_open = |file: &File| file.opens().iter().any(|open| is_own(open) && self.is_served_by(open, server));
-        if self.file(&asked.file).is_some_and(has_open) { Ok(()) } else { Err(Rejection::NoSuchOpen) }
+        let client = asked.owner.client;
+        let opens = self.file(&asked.file).into_iter().flat_map(|file| file.opens().iter());
+        let mut openers = opens.filter(|open| self.is_served_by(open, server)).map(|open| open.client);
+        if client.is_of_nfs4() && !openers.any(|opener| opener == client.guid()) {
+            // This refusal makes the node read the client's opens from the table again.
+            return Err(Rejection::NoSuchSession);
+        }
+        if is_lock_host(client) && !asked.wait && !openers.any(|opener| is_machine_of(opener, client)) {
+            return Err(Rejection::NoSuchOpen);
+        }
+        Ok(())
     }
 
     fn is_served_by(&self, open: &OpenRecord, server: ServerId) -> bool {

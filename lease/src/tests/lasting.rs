@@ -84,14 +84,18 @@ fn a_late_lock_after_the_last_close_is_refused() {
     let lock = Command::NfsLock(NfsLock { owner: NfsOwner { client, ..owner(1) }, ..lock() });
     let start =
         Command::StartSession { client: client.guid(), connection: ConnectionId::new(1), user: None, previous: None, id: None };
-    for (level, late) in [(LOCKS_NEED_OPENS_SINCE - 1, Ok(Outcome::Locked)), (LOCKS_NEED_OPENS_SINCE, Err(Rejection::NoSuchOpen))] {
+    for (level, late) in
+        [(LOCKS_NEED_OPENS_SINCE - 1, Ok(Outcome::Locked)), (LOCKS_NEED_OPENS_SINCE, Err(Rejection::NoSuchSession))]
+    {
         let mut world = World::under(level);
         let Ok(Outcome::SessionStarted { session }) = world.outcome(2, start.clone()) else { panic!("no session") };
         let asked = Open { file: file(7), ..open(session) }.lasting(CreateGuid::from_u128(1), LEASE_TIME);
         let Ok(Outcome::Opened { open, .. }) = world.outcome(2, Command::Open(asked)) else { panic!("no open") };
         assert_eq!(world.outcome(2, lock.clone()), Ok(Outcome::Locked));
         world.ask(2, Command::Close { session, open });
-        assert_eq!(world.outcome(1, lock.clone()), late);
+        for server in [1, 2] {
+            assert_eq!(world.outcome(server, lock.clone()), late);
+        }
         assert_eq!(world.is_locked(), late.is_ok());
     }
 }

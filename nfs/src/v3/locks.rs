@@ -150,6 +150,7 @@ impl Request {
         // A node that the client has left could undo what the client has done since.
         Status::DELAY.when(attempt.machine.has_left.is_cancelled())?;
         if let Some(open) = open.as_ref().filter(|_| !self.is_resumed) {
+            // If the table has ended the open, `checked` retires it, and the next try opens anew.
             match open.checked(inode.lock(caller, owner, lock).await) {
                 Err(Status::DENIED) => {}
                 locked => return locked.map(|()| Verdict::Granted),
