@@ -92,6 +92,8 @@ struct Play {
     locks_before: Vec<(OpenId, RangeLock)>,
     /// The opens that there were before the entry at hand.
     opens_before: Vec<OpenId>,
+    /// The leases that there were before the entry at hand.
+    leases_before: Vec<Owner>,
     /// The open that the entry at hand closes: what it is granted before, by what fell due, goes with it.
     closing: Option<OpenId>,
     epochs: BTreeMap<Owner, u16>,
@@ -140,6 +142,7 @@ impl Play {
         let before = self.state.now();
         self.locks_before.clone_from(&self.beliefs.locks);
         self.opens_before = self.beliefs.opens.keys().copied().collect();
+        self.leases_before = self.beliefs.leases.keys().copied().collect();
         self.closing = None;
         let effects = self.applier.apply(&mut self.state, entry);
         self.seen.note(&effects);
