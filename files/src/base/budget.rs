@@ -90,7 +90,7 @@ pub struct Client {
     /// Only the first of the client's waiting requests checks a budget. Requests wait only for the
     /// first five budgets.
     turns: [tokio::sync::Mutex<()>; 5],
-    /// Paces the requests that ask the table again after a pause.
+    /// This mutex lets the client's waiting requests retry one at a time, to spare the table.
     pub(crate) retry_turn: tokio::sync::Mutex<()>,
     pub(crate) searches: Searches,
     pub(crate) listings: Listings,

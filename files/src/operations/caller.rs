@@ -315,7 +315,7 @@ pub(crate) fn is_line_full(error: &Error) -> bool {
     matches!(error, Error::Rejected(Rejection::LimitReached(Limit::ParkedOpensPerFile)))
 }
 
-/// The growing pauses of one request that waits in its node, and asks the table again.
+/// The exponential backoff between the retries of one request that the table has refused.
 #[derive(Debug)]
 pub(crate) struct Backoff(ExponentialBackoff);
 

@@ -92,7 +92,7 @@ struct Play {
     locks_before: Vec<(OpenId, RangeLock)>,
     /// The opens that there were before the entry at hand.
     opens_before: Vec<OpenId>,
-    /// The leases that there were before the entry at hand.
+    /// The leases that the clients held before the current log entry.
     leases_before: Vec<Owner>,
     /// The open that the entry at hand closes: what it is granted before, by what fell due, goes with it.
     closing: Option<OpenId>,

@@ -149,8 +149,11 @@ impl Request {
         note_nsm_state(attempt, owner.client, nsm_state).await?;
         // A node that the client has left could undo what the client has done since.
         Status::DELAY.when(attempt.machine.has_left.is_cancelled())?;
-        if let Some(open) = open.as_ref().filter(|_| !self.is_resumed) {
-            // If the table has ended the open, `checked` retires it, and the next try opens anew.
+        if let Some(open) = &open
+            && !self.is_resumed
+        {
+            // The table refuses the lock if this open has ended there. `checked` then drops the
+            // open, so that the node opens the file again for its next try.
             match open.checked(inode.lock(caller, owner, lock).await) {
                 Err(Status::DENIED) => {}
                 locked => return locked.map(|()| Verdict::Granted),

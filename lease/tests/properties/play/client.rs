@@ -353,7 +353,8 @@ impl Play {
         match before {
             // What is granted to a client that cannot be told anything may be gone before the entry ends, and granted anew.
             _ if !self.hears(client_of(owner)) => {}
-            // This entry has ended the lease's other opens, but it may have granted this open first.
+            // This log entry has closed the lease's other opens. The table may have granted this
+            // open before that, so the grant need not look like a new lease.
             None if self.leases_before.contains(&owner) => {}
             None => {
                 assert!(grant.state.is_subset_of(asked.state), "nobody is granted more than he asks for");
